@@ -142,6 +142,9 @@ func (a *api) ask(method, path, body string) (int, []byte) {
 		a.t.Fatal(err)
 	}
 	defer r.Body.Close()
+	if r.Header.Get("Content-Type") == "text/event-stream" {
+		return r.StatusCode, nil // it has no end
+	}
 	b, err := io.ReadAll(r.Body)
 	if err != nil {
 		a.t.Fatal(err)

@@ -80,6 +80,8 @@ func (d *describer) operation(r route) object {
 	case reflect.TypeFor[none]():
 	case reflect.TypeFor[eventFile]():
 		success["content"] = object{"text/csv": object{}, "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet": object{}}
+	case reflect.TypeFor[eventStream]():
+		success["content"] = object{"text/event-stream": object{}}
 	case reflect.TypeFor[authorityFile]():
 		success["content"] = object{"application/x-pem-file": object{}, "application/octet-stream": object{}}
 	default:

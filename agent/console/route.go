@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"reflect"
 	"strings"
 
@@ -40,6 +41,8 @@ type call struct {
 	user   *identity   // nil where anyone may ask
 	object string      // what the request is about, for the audit log; "": the last part of the path
 	raw    *download
+	// stream writes an answer that lasts until the client goes away.
+	stream func(http.ResponseWriter)
 	// location is where a browser is led, also with an error; "": it gets the answer or the error itself.
 	location string
 
@@ -117,6 +120,8 @@ func (s *Server) handler(r route) http.HandlerFunc {
 			w.WriteHeader(http.StatusSeeOther)
 		case err != nil:
 			answerProblem(w, explain(err))
+		case c.stream != nil:
+			c.stream(w)
 		case c.raw != nil:
 			w.Header().Set("Content-Type", c.raw.kind)
 			w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", c.raw.name))
@@ -138,9 +143,8 @@ func (s *Server) answer(c *call, r route) (in, out any, err error) {
 		if c.user, err = identityOf(c); err != nil {
 			return nil, nil, err
 		}
-		if r.action != self && !s.may(c.user, r.action, id) {
-			return nil, nil, problemOf(notPermitted, "user %s may not do this: none of his policies (%s) allows %s",
-				c.user.name, cmp.Or(strings.Join(c.user.policies, ", "), "none"), r.action)
+		if err := s.permit(c.user, r.action, id); err != nil {
+			return nil, nil, err
 		}
 	}
 	if s.o.Clusters != nil {
@@ -150,6 +154,15 @@ func (s *Server) answer(c *call, r route) (in, out any, err error) {
 		return nil, nil, problemOf(noInstance, "there is no instance %q here: this is %q", id, s.o.InstanceID())
 	}
 	return r.serve(c, func(in any) error { return bind(c.http, in) })
+}
+
+// permit returns the refusal if a user's policies do not allow an action on an instance.
+func (s *Server) permit(u *identity, action, instance string) error {
+	if action == self || s.may(u, action, instance) {
+		return nil
+	}
+	return problemOf(notPermitted, "user %s may not do this: none of his policies (%s) allows %s",
+		u.name, cmp.Or(strings.Join(u.policies, ", "), "none"), action)
 }
 
 // anyInstance stands for the one that the server is about.
@@ -176,6 +189,15 @@ func (s *Server) record(c *call, r route, in any, err error) {
 		e.Name, e.Level, e.Code, e.Response = r.event+"Failure", audit.Warning, p.status, p.Text
 	}
 	s.o.Audit.Record(e)
+}
+
+// sent returns the request with the path that the client has sent, and signed.
+func (c *call) sent() *http.Request {
+	r := *c.http
+	if u, err := url.ParseRequestURI(r.RequestURI); err == nil {
+		r.URL = u
+	}
+	return &r
 }
 
 // source returns the address of who asks.
