@@ -9,8 +9,8 @@ import (
 
 // socket is a connection below TLS. Once its other end has proved to be a node, Revoke can close it.
 type socket struct {
-	net.Conn
-	nodes *Nodes
+	coalescing
+	nodes *Nodes // nil: the listener has only clients
 
 	// Guarded by nodes.mu.
 	node   int32
@@ -20,10 +20,12 @@ type socket struct {
 
 // Close implements net.Conn.
 func (s *socket) Close() error {
-	s.nodes.mu.Lock()
-	s.closed = true
-	delete(s.nodes.mu.open, s)
-	s.nodes.mu.Unlock()
+	if s.nodes != nil {
+		s.nodes.mu.Lock()
+		s.closed = true
+		delete(s.nodes.mu.open, s)
+		s.nodes.mu.Unlock()
+	}
 	return s.Conn.Close()
 }
 
@@ -39,7 +41,7 @@ func (l socketListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &socket{Conn: conn, nodes: l.nodes}, nil
+	return &socket{coalescing: coalescing{Conn: conn}, nodes: l.nodes}, nil
 }
 
 // admit notes that the other end of a connection is a node.

@@ -94,10 +94,10 @@ func (n *Nodes) serverConfig() *tls.Config {
 
 // listenForClients has a listener speak TLS with clients and nodes. Nil nodes: there are only clients.
 func (n *Nodes) listenForClients(l net.Listener, config *tls.Config) net.Listener {
-	if n == nil {
+	if l = (socketListener{l, n}); n == nil {
 		return tls.NewListener(l, config)
 	}
-	return tls.NewListener(socketListener{l, n}, verified(config, func(conn net.Conn, s tls.ConnectionState) error {
+	return tls.NewListener(l, verified(config, func(conn net.Conn, s tls.ConnectionState) error {
 		if len(s.PeerCertificates) > 0 {
 			if id, ok := n.ID(s.PeerCertificates[0]); ok {
 				return n.admit(conn, id, s.PeerCertificates[0])
@@ -146,7 +146,7 @@ func (n *Nodes) Dial(ctx context.Context, address string, id int32) (net.Conn, e
 }
 
 func (n *Nodes) secure(ctx context.Context, conn net.Conn, address string, id int32) (net.Conn, error) {
-	conn = &socket{Conn: conn, nodes: n}
+	conn = &socket{coalescing: coalescing{Conn: conn}, nodes: n}
 	return secure(ctx, conn, address, n.Certificates.ClientConfig("", false), func(s tls.ConnectionState) error { return n.check(conn, s, id) })
 }
 

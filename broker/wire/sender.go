@@ -1,10 +1,12 @@
 package wire
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"syscall"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 type sender struct {
 	conn  *conn
 	raw   syscall.RawConn // nil: the connection gives no socket, which also means no sendfile
+	below coalescer       // nil: the connection has no TLS
 	tried func(fd uintptr) bool
 
 	batch  []*Request // answers that are being sent
@@ -28,9 +31,15 @@ type sender struct {
 	err error // result of tried
 }
 
+// coalescer is the connection below TLS. It sends the records of a write together when it knows the size before.
+type coalescer interface{ Expect(n int) }
+
 func (o *sender) init(c *conn) {
 	o.conn, o.raw = c, c.in.raw
 	o.tried = o.try
+	if secured, ok := c.nc.(*tls.Conn); ok {
+		o.below, _ = secured.NetConn().(coalescer)
+	}
 }
 
 func (o *sender) begin() {
@@ -188,7 +197,7 @@ func (o *sender) gather(p *Piece, from int) error {
 	for from < p.Len {
 		n := min(p.Len-from, copyBuffer)
 		at := len(o.buf)
-		o.buf = append(o.buf, make([]byte, n)...)
+		o.buf = slices.Grow(o.buf, n)[:at+n]
 		got, err := p.readAt(o.buf[at:], int64(from))
 		if got < n {
 			if err == nil || err == io.EOF {
@@ -217,6 +226,7 @@ func (o *sender) flush(more bool) error {
 func (o *sender) flushWith(b []byte) error {
 	first := b[:min(len(b), writeStep)]
 	o.deadline()
+	o.expect(len(o.buf) + len(first))
 	bufs := net.Buffers{o.buf, first}
 	n, err := bufs.WriteTo(o.conn.nc)
 	o.conn.stats.BytesOut.Add(int(n))
@@ -233,6 +243,7 @@ func (o *sender) write(b []byte, more bool) error {
 		step := b[:min(len(b), writeStep)]
 		b = b[len(step):]
 		o.deadline()
+		o.expect(len(step))
 		var err error
 		if o.raw != nil && (more || len(b) > 0) {
 			err = writeMore(o.raw, step)
@@ -263,6 +274,13 @@ func (o *sender) sendFile(p *Piece) (sent int, err error) {
 		}
 	}
 	return sent, nil
+}
+
+// expect announces the size of what is written next.
+func (o *sender) expect(n int) {
+	if o.below != nil {
+		o.below.Expect(n)
+	}
 }
 
 // deadline gives the client time to take something.

@@ -9,7 +9,7 @@ const (
 	coalesce     = 256 << 10 // bytes of answers that are gathered before they are sent
 	gatherBytes  = 8 << 10   // bytes: a smaller piece is copied rather than sent on its own
 	gatherFile   = 16 << 10  // bytes: a smaller part of a file is read rather than sent by sendfile
-	copyBuffer   = 128 << 10 // bytes read at a time where sendfile cannot be used
+	copyBuffer   = 256 << 10 // bytes read at a time where sendfile cannot be used
 	keepBuffer   = 1 << 20   // bytes: a larger buffer is not kept
 	writeStep    = 1 << 20   // bytes that a client has to take within writeTimeout
 	writeTimeout = time.Minute
