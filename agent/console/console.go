@@ -6,8 +6,8 @@
 //
 // Invariant: a route without a permitted action refuses. A change is in the audit log, whether it was made or not.
 //
-// Way in: Handler. Users, their tokens and their policies are kept in one file of this node (accounts); sessions end with the
-// process.
+// Way in: Handler; for a command that has a Kafka client of its own, Direct. Users, their tokens and their policies are kept in one
+// file of this node (accounts); sessions end with the process.
 package console
 
 import (

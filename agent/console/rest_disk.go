@@ -61,7 +61,7 @@ func sizeOf(name, text string) (int64, error) {
 		}
 	}
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
-	if err != nil || n < 0 || n*float64(factor) > 1<<62 {
+	if err != nil || !(n >= 0) || n*float64(factor) > 1<<62 {
 		return 0, problemOf(badValue, "%s is %q: want a size such as 100M or 1G", name, text)
 	}
 	return int64(n * float64(factor)), nil
@@ -91,13 +91,13 @@ func (s *Server) diskUsage(c *call, in *diskIn) (*diskList, error) {
 		}
 	}
 	if in.Percent != "" {
-		if percent, err = strconv.ParseFloat(strings.TrimSuffix(in.Percent, "%"), 64); err != nil || percent < 0 || percent > 100 {
+		if percent, err = strconv.ParseFloat(strings.TrimSuffix(in.Percent, "%"), 64); err != nil || !(percent >= 0 && percent <= 100) {
 			return nil, problemOf(badValue, "percentage is %q: want 0 to 100", in.Percent)
 		}
 	}
 	top := page{Limit: in.Top}
-	if err := top.check(); err != nil {
-		return nil, err
+	if top.check() != nil {
+		return nil, outOfRange("top", int64(in.Top), 1, mostPage)
 	}
 	disks, silent, err := s.disks(c)
 	list := &diskList{Brokers: []diskUse{}, Missing: silentBrokers(silent)}
