@@ -10,13 +10,14 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 
 	"github.com/belfry-mq/belfry/agent/audit"
 )
 
 func auditCommand(c *client) *cobra.Command {
-	return noun("audit", "See who changed what, and whether the audit log is whole", auditList(c), auditVerify(c))
+	return noun("audit", "See who changed what, and whether the audit log is whole", auditList(c), auditExport(c), auditVerify(c))
 }
 
 // auditHelp says which log the commands read.
@@ -56,41 +57,63 @@ func (p *auditPlace) find() (string, error) {
 
 func auditList(c *client) *cobra.Command {
 	var place auditPlace
-	var f audit.Filter
-	var level, since, until string
+	to := &apiTarget{c: c}
 	cmd := &cobra.Command{
 		Use: "list", Short: "List who changed what, the latest first", Args: noArgs,
-		Long: "List who changed what, the latest first: in the console and its API, by commands, and by Kafka's admin APIs; refused attempts, too.\n\n" + auditHelp,
+		Long: "List who changed what, the latest first: in the console and its API, by commands, and by Kafka's admin APIs; refused attempts, too.\n\n" + auditHelp +
+			"\n\nWhere --console, --instance, the environment or the context names a console, that is asked instead.",
 		Example: "  belfry audit list\n  belfry audit list --resource topic --resource-id orders --since 24h\n" +
 			"  belfry audit list --level warning --limit 10000 -o csv",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			levels := []string{"", string(audit.Normal), string(audit.Warning), string(audit.Incident)}
-			if !slices.Contains(levels, level) {
-				return usageError{fmt.Errorf("--level %q is unknown: want normal, warning or incident", level)}
-			}
-			if f.Limit < 1 {
-				return usageError{fmt.Errorf("--limit %d: want 1 or more", f.Limit)}
-			}
-			f.Level = audit.Level(level)
-			var err error
-			if f.From, err = parseMoment("--since", since); err != nil {
-				return err
-			}
-			if f.To, err = parseMoment("--until", until); err != nil {
-				return err
-			}
-			dir, err := place.find()
-			if err != nil {
-				return err
-			}
-			events, err := audit.Find(dir, f)
-			if err != nil {
-				return err
-			}
-			return c.showEvents(cmd, events)
-		},
 	}
 	place.flags(cmd)
+	to.flags(cmd.Flags())
+	given := eventFlags(cmd)
+	limit := cmd.Flags().Int("limit", 100, "at most so many")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		f, err := given()
+		if err != nil {
+			return err
+		}
+		if f.Limit = *limit; f.Limit < 1 {
+			return usageError{fmt.Errorf("--limit %d: want 1 or more", f.Limit)}
+		}
+		events, err := place.events(cmd, to, f)
+		if err != nil {
+			return err
+		}
+		return c.showEvents(cmd, events)
+	}
+	return cmd
+}
+
+// events asks a console where one is named, and reads the files otherwise.
+func (p *auditPlace) events(cmd *cobra.Command, to *apiTarget, f audit.Filter) ([]audit.Event, error) {
+	if to.dir = p.dir; p.from.file == "" && len(p.from.set) == 0 {
+		if err := to.resolve(); err != nil {
+			return nil, err
+		}
+	}
+	if to.apiPlace != (apiPlace{}) {
+		return to.events(cmd, f)
+	}
+	dir, err := p.find()
+	if err != nil {
+		return nil, err
+	}
+	return audit.Find(dir, f)
+}
+
+// Help of the flags that bound a time.
+const (
+	sinceHelp = "only from this `TIME` on, such as 2026-05-01T12:00:00Z, or 24h for the last day"
+	untilHelp = "only before this `TIME`"
+)
+
+// eventFlags adds the flags that choose events, and returns what reads them.
+func eventFlags(cmd *cobra.Command) func() (audit.Filter, error) {
+	var f audit.Filter
+	var level, since, until string
+	levels := []string{string(audit.Normal), string(audit.Warning), string(audit.Incident)}
 	flags := cmd.Flags()
 	flags.StringVar(&f.Name, "name", "", "only events with this in their name")
 	flags.StringVar(&f.ID, "id", "", "only the event with this ID")
@@ -100,11 +123,19 @@ func auditList(c *client) *cobra.Command {
 	flags.StringVar(&f.Source, "source", "", "only from this address")
 	flags.StringVar(&f.ClientID, "client-id", "", "only by Kafka clients with this ID")
 	flags.StringVar(&level, "level", "", "normal, warning or incident")
-	flags.StringVar(&since, "since", "", "only from this `TIME` on, such as 2026-05-01T12:00:00Z, or 24h for the last day")
-	flags.StringVar(&until, "until", "", "only before this `TIME`")
-	flags.IntVar(&f.Limit, "limit", 100, "at most so many")
-	completeFixed(cmd, "level", []string{string(audit.Normal), string(audit.Warning), string(audit.Incident)})
-	return cmd
+	flags.StringVar(&since, "since", "", sinceHelp)
+	flags.StringVar(&until, "until", "", untilHelp)
+	completeFixed(cmd, "level", levels)
+	return func() (_ audit.Filter, err error) {
+		if level != "" && !slices.Contains(levels, level) {
+			return f, usageError{fmt.Errorf("--level %q is unknown: want normal, warning or incident", level)}
+		}
+		f.Level = audit.Level(level)
+		if f.From, err = parseMoment("--since", since); err == nil {
+			f.To, err = parseMoment("--until", until)
+		}
+		return f, err
+	}
 }
 
 // parseMoment reads a time, or how long ago it is.
@@ -115,9 +146,12 @@ func parseMoment(flag, text string) (time.Time, error) {
 	if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
 		return time.Now().Add(-ago), nil
 	}
+	if ago, err := model.ParseDuration(text); err == nil { // it knows days and weeks
+		return time.Now().Add(-time.Duration(ago)), nil
+	}
 	at, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		return at, usageError{fmt.Errorf("%s %q: want a time such as 2026-05-01T12:00:00Z, or how long ago, such as 24h", flag, text)}
+		return at, usageError{fmt.Errorf("%s %q: want a time such as 2026-05-01T12:00:00Z, or how long ago, such as 24h or 7d", flag, text)}
 	}
 	return at, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/belfry-mq/belfry/broker/brokertest"
+	"github.com/belfry-mq/belfry/broker/brokertest/port"
 	"github.com/belfry-mq/belfry/broker/config"
 	"github.com/belfry-mq/belfry/cmd/belfry/nodetest"
 )
@@ -184,6 +185,7 @@ var runsOn = []string{
 	"belfry cluster voters add", "belfry cluster voters remove", "belfry cluster remove", "belfry server", "belfry agent", "belfry demo", "belfry bench", "belfry completion", "--follow",
 	"belfry silence expire", "belfry topic damage accept", "belfry notification resend 5", "belfry notification drop 5", "belfry security revoke", "belfry security rekey",
 	"belfry token", "belfry manager", "belfry instance",
+	"$TASK", "$TOKEN_ID", "$KEY", "belfry certificate authority", // TestManagementCommands runs these
 }
 
 func TestEveryCommandHasAnExampleThatRuns(t *testing.T) {
@@ -192,6 +194,7 @@ func TestEveryCommandHasAnExampleThatRuns(t *testing.T) {
 	n := nodetest.Start(t, nodetest.Options{Settings: map[string]string{
 		"group.initial.rebalance.delay.ms": "0", "controller.listener": "127.0.0.1:0", "notify.webhook.url": receiver.URL,
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS", // access rules without a log-in
+		"console.listen": port.Addr(t),
 	}})
 	dir := t.TempDir()
 	for name, text := range map[string]string{"node.yaml": "node.id: 0\n", "rules.yaml": exampleRules, "server.properties": "broker.id=0\n", "client.properties": "security.protocol=SSL\n", "bob.password": "Wonder-land7\n"} {
@@ -199,6 +202,7 @@ func TestEveryCommandHasAnExampleThatRuns(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	write(t, dir, "ann.password", "Wonder-land8\n")
 	if err := os.Symlink(filepath.Join(n.Dir, "data"), filepath.Join(dir, "belfry-data")); err != nil { // for commands that read the node's files
 		t.Fatal(err)
 	}
@@ -219,7 +223,10 @@ func TestEveryCommandHasAnExampleThatRuns(t *testing.T) {
 // examples gives all example lines that end by themselves, in an order in which each finds
 // what it is about: topics are made first and deleted last, groups before their topics.
 func examples(root *cobra.Command) []string {
-	stages := []string{"topic create", "message produce", "message consume", "quota set", "user create", "", "user delete", "group delete", "topic delete"}
+	stages := []string{
+		"topic create", "message produce", "message consume", "quota set", "tag set", "policy set", "user create", "",
+		"console password", "user delete", "group delete", "topic delete",
+	}
 	lines := make([][]string, len(stages))
 	var walk func(*cobra.Command)
 	walk = func(c *cobra.Command) {

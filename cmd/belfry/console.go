@@ -37,6 +37,7 @@ type consolePort struct {
 	http         *http.Server
 	door         net.Listener
 	certificates *certs.Source
+	certDir      string // has their files
 	log          *slog.Logger
 }
 
@@ -52,10 +53,20 @@ func openConsole(v *config.Values, dir string, o console.Options, log *slog.Logg
 		log.Warn("the console is not served, because its port is taken: set console.listen to another address, or to nothing", "address", at, "err", err)
 		return nil
 	}
+	tokenFile := v.String("console.token.file")
+	var unwritten error
+	if tokenFile == "" {
+		tokenFile = filepath.Join(dir, consoleFolder, nodeTokenFile)
+		o.Token, unwritten = ownToken(tokenFile)
+	}
 	c, err := newConsole(v, dir, o, door, log)
 	if err != nil {
 		log.Error("the console is not served", "err", errors.Join(err, door.Close()))
 		return nil
+	}
+	// Why the console is served all the same: it is needed most when the disk is full.
+	if err := errors.Join(unwritten, c.writeContact(filepath.Join(dir, consoleFolder, nodeContactFile), tokenFile)); err != nil {
+		log.Warn("cannot write the console's address and token: until the next start, commands need --console and --token-file", "err", err)
 	}
 	return c
 }
@@ -82,7 +93,7 @@ func newConsole(v *config.Values, dir string, o console.Options, door net.Listen
 		c.server, err = console.New(o)
 	}
 	if err == nil {
-		c.certificates, err = consoleCertificates(v, o, named, log)
+		c.certificates, c.certDir, err = consoleCertificates(v, o, named, log)
 	}
 	if err != nil {
 		return nil, err
@@ -147,13 +158,13 @@ func passwordIn(file string) (string, error) {
 }
 
 // consoleCertificates returns the cluster's certificate of this node with security=on, else one of its own, which has
-// to be for the named hosts.
-func consoleCertificates(v *config.Values, o console.Options, named []string, log *slog.Logger) (*certs.Source, error) {
+// to be for the named hosts; and the folder of its files.
+func consoleCertificates(v *config.Values, o console.Options, named []string, log *slog.Logger) (*certs.Source, string, error) {
 	dir := o.Dir
 	if v.Secured() {
 		dir = broker.SecurityDir(v)
 	} else if made, err := secure.Web(dir, o.Hosts, named, time.Now()); err != nil {
-		return nil, err
+		return nil, "", err
 	} else if made {
 		log.Info("the console has a new certificate: browsers and programs can be told to trust its authority", "authority", filepath.Join(dir, certs.AuthorityFile))
 	}
@@ -161,9 +172,9 @@ func consoleCertificates(v *config.Values, o console.Options, named []string, lo
 		Identity: certs.Store{Files: []string{filepath.Join(dir, certs.CertificateFile), filepath.Join(dir, certs.KeyFile)}}, Now: time.Now, Log: log,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot use the certificate of the console: %w", err)
+		return nil, "", fmt.Errorf("cannot use the certificate of the console: %w", err)
 	}
-	return s, nil
+	return s, dir, nil
 }
 
 // run serves until ctx ends, and waits for what requests have begun.

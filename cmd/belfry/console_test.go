@@ -94,6 +94,7 @@ func TestConsoleOfANode(t *testing.T) {
 	if got := brokersAt(t, c, beside); got != 1 {
 		t.Errorf("the instance of the agent has %d brokers", got)
 	}
+	says(t, "instance describe --dir "+filepath.Join(a.Dir, "agent"), exitOK, "state RUNNING .* brokers 1 ")
 }
 
 // TestConsoleOfASecuredNode: it has the cluster's certificate.

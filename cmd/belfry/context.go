@@ -15,8 +15,8 @@ func contextCommand(c *client) *cobra.Command {
 		contextAdd(c), contextUse(c), contextList(c), contextShow(c), contextRemove(c))
 	cmd.Long = "Name clusters, and choose the one that commands are for.\n\n" +
 		"The chosen context counts where neither flags nor the environment name a cluster; --context\n" +
-		"names another one for a single command. A context keeps the addresses of brokers and the path\n" +
-		"of the file with the client's properties, not what is in that file."
+		"names another one for a single command. A context keeps the addresses of brokers and of a console,\n" +
+		"and the paths of the files with the client's properties, the token and the authority, not what is in them."
 	return cmd
 }
 
@@ -24,9 +24,11 @@ func contextCommand(c *client) *cobra.Command {
 var contextName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@:-]*$`)
 
 func contextAdd(c *client) *cobra.Command {
-	return &cobra.Command{
+	var api apiPlace
+	cmd := &cobra.Command{
 		Use: "add NAME", Short: "Name a cluster", Args: exactly(1, "one name"),
-		Long: "Name a cluster: that of --bootstrap-server, or of bootstrap.servers in the file of --command-config.",
+		Long: "Name a cluster: that of --bootstrap-server, or of bootstrap.servers in the file of --command-config.\n" +
+			"--console, --token-file and --ca-file are for the commands that use the management API.",
 		Example: "  belfry context add prod --bootstrap-server kafka-1:9093 --command-config client.properties\n" +
 			"  belfry context add local --bootstrap-server 127.0.0.1:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -34,7 +36,7 @@ func contextAdd(c *client) *cobra.Command {
 			if !contextName.MatchString(name) {
 				return usageError{fmt.Errorf("cannot name a context %q: want letters, digits and . _ @ : -", name)}
 			}
-			p, err := c.newPlace()
+			p, err := c.newPlace(api)
 			if err != nil {
 				return err
 			}
@@ -53,10 +55,30 @@ func contextAdd(c *client) *cobra.Command {
 			return c.done(cmd.OutOrStdout(), all.body(name))
 		},
 	}
+	api.flags(cmd.Flags())
+	return cmd
+}
+
+// checked returns the place with absolute paths, if its address and its files can be used.
+func (p *apiPlace) checked() (apiPlace, error) {
+	if *p == (apiPlace{}) {
+		return *p, nil
+	}
+	if p.URL == "" {
+		return *p, usageError{errors.New("--token-file, --ca-file and --instance need --console https://HOST:PORT")}
+	}
+	_, err := p.client("")
+	if err == nil {
+		_, err = p.token()
+	}
+	if err == nil {
+		err = makeAbsolute(&p.Authority, &p.TokenFile)
+	}
+	return *p, err
 }
 
 // newPlace returns the cluster that the flags name. The file with its properties is read, so that a fault in it is found now.
-func (c *client) newPlace() (p place, err error) {
+func (c *client) newPlace(api apiPlace) (p place, err error) {
 	if c.given("context") {
 		return p, usageError{errors.New("--context names a context that there is; a new one takes --bootstrap-server and --command-config")}
 	}
@@ -68,8 +90,11 @@ func (c *client) newPlace() (p place, err error) {
 	if c.given("bootstrap-server") {
 		p.Servers = c.bootstrap
 	}
+	if p.API, err = api.checked(); err != nil {
+		return p, err
+	}
 	o, err := c.load(p.File)
-	if err == nil && len(p.Servers)+len(o.Seeds) == 0 {
+	if err == nil && len(p.Servers)+len(o.Seeds) == 0 && api.URL == "" {
 		err = usageError{errors.New("no broker is named: add --bootstrap-server HOST:PORT, or a --command-config FILE that has " +
 			"bootstrap.servers")}
 	}
@@ -122,11 +147,18 @@ type contextBody struct {
 	Chosen           bool     `json:"chosen"`
 	BootstrapServers []string `json:"bootstrapServers"`
 	CommandConfig    string   `json:"commandConfig"`
+	Console          string   `json:"console,omitempty"`
+	TokenFile        string   `json:"tokenFile,omitempty"`
+	CAFile           string   `json:"caFile,omitempty"`
+	Instance         string   `json:"instance,omitempty"`
 }
 
 func (c *contexts) body(name string) contextBody {
 	p := c.Named[name]
-	return contextBody{Name: name, Chosen: name == c.Current, BootstrapServers: append([]string{}, p.Servers...), CommandConfig: p.File}
+	return contextBody{
+		Name: name, Chosen: name == c.Current, BootstrapServers: append([]string{}, p.Servers...), CommandConfig: p.File,
+		Console: p.API.URL, TokenFile: p.API.TokenFile, CAFile: p.API.Authority, Instance: p.API.Instance,
+	}
 }
 
 func contextList(c *client) *cobra.Command {
@@ -138,12 +170,12 @@ func contextList(c *client) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			v := view{columns: columns("NAME", "CHOSEN", "BOOTSTRAP-SERVER", "COMMAND-CONFIG")}
+			v := view{columns: columns("NAME", "CHOSEN", "BOOTSTRAP-SERVER", "COMMAND-CONFIG", "CONSOLE")}
 			body := []contextBody{}
 			for _, name := range all.names() {
 				b := all.body(name)
 				body = append(body, b)
-				v.rows = append(v.rows, []string{name, yesOrNo(b.Chosen), strings.Join(b.BootstrapServers, ","), b.CommandConfig})
+				v.rows = append(v.rows, []string{name, yesOrNo(b.Chosen), strings.Join(b.BootstrapServers, ","), b.CommandConfig, b.Console})
 			}
 			v.body = body
 			return c.show(cmd.OutOrStdout(), v)
@@ -166,6 +198,7 @@ type targetBody struct {
 	TLS              bool     `json:"tls"`
 	Mechanism        string   `json:"mechanism"`
 	CommandConfig    string   `json:"commandConfig"`
+	Console          string   `json:"console,omitempty"`
 }
 
 func contextShow(c *client) *cobra.Command {
@@ -182,14 +215,15 @@ func contextShow(c *client) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			b := targetBody{Context: t.context, From: t.from, BootstrapServers: o.Seeds, TLS: o.TLS != nil, CommandConfig: t.File}
+			b := targetBody{Context: t.context, From: t.from, BootstrapServers: o.Seeds, TLS: o.TLS != nil, CommandConfig: t.File, Console: t.API.URL}
 			if o.SASL != nil {
 				b.Mechanism = o.SASL.Name()
 			}
 			return c.show(cmd.OutOrStdout(), view{
-				columns: columns("BOOTSTRAP-SERVER", "TLS", "LOG-IN", "CONTEXT", "NAMED BY", "COMMAND-CONFIG"), body: b,
+				columns: columns("BOOTSTRAP-SERVER", "TLS", "LOG-IN", "CONTEXT", "NAMED BY", "COMMAND-CONFIG", "CONSOLE"), body: b,
 				rows: [][]string{{
 					strings.Join(b.BootstrapServers, ","), yesOrNo(b.TLS), orNone(b.Mechanism), orNone(b.Context), b.From, orNone(b.CommandConfig),
+					orNone(b.Console),
 				}},
 			})
 		},

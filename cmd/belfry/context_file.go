@@ -21,6 +21,7 @@ import (
 type place struct {
 	Servers []string `yaml:"bootstrap-server,omitempty"`
 	File    string   `yaml:"command-config,omitempty"` // with properties of a Kafka client
+	API     apiPlace `yaml:",inline"`
 }
 
 // contexts are the clusters that a user has named. They are kept in a file of the user's configuration directory.

@@ -103,7 +103,7 @@ func (c *client) options(t target) (cluster.Options, error) {
 	if len(t.Servers) > 0 {
 		o.Seeds = t.Servers
 	}
-	if len(o.Seeds) == 0 {
+	if len(o.Seeds) == 0 && t.API.URL == "" { // the brokers of a console elsewhere are not on this machine
 		o.Seeds = []string{defaultServer}
 	}
 	if o.ClientID == "" {
@@ -124,6 +124,9 @@ func (c *client) reach() (cluster.Options, error) {
 	o, err := c.options(t)
 	if err != nil {
 		return o, err
+	}
+	if len(o.Seeds) == 0 {
+		return o, usageError{fmt.Errorf("this command needs brokers, and context %s names only a console: give --bootstrap-server", t.context)}
 	}
 	c.bootstrap, c.reached = o.Seeds, &o
 	return o, nil

@@ -20,7 +20,7 @@ import (
 func inFolder(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	for name, value := range map[string]string{"XDG_CONFIG_HOME": dir, "HOME": dir, envServers: "", envFile: ""} {
+	for name, value := range map[string]string{"XDG_CONFIG_HOME": dir, "HOME": dir, envServers: "", envFile: "", envConsole: ""} {
 		t.Setenv(name, value)
 	}
 	return dir

@@ -3,14 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,10 +15,14 @@ import (
 )
 
 func instanceCommand(c *client) *cobra.Command {
-	to := &managerTarget{}
+	to := &apiTarget{c: c, manager: true}
 	cmd := noun("instance", "Create clusters with a running `belfry manager`, change, restart and delete them",
-		instanceList(c, to), instanceCreate(c, to), instanceChange(c, to), instanceRestart(c, to), instanceDelete(c, to))
-	to.flags(cmd)
+		instanceList(c, to), instanceDescribe(c, to), instanceFlavors(c, to), instanceCreate(c, to), instanceChange(c, to),
+		instanceRestart(to), instanceDelete(to))
+	flags := cmd.PersistentFlags()
+	to.serverFlags(flags)
+	flags.StringVar(&to.URL, "manager", "", "`URL` of a manager elsewhere: the same as --console")
+	flags.StringVar(&to.dir, "dir", "", "`FOLDER` of a manager on this machine (default "+managerDir+")")
 	return cmd
 }
 
@@ -55,24 +56,7 @@ func (i instanceBody) bootstrap() string {
 	return "-"
 }
 
-func instanceList(c *client, to *managerTarget) *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List the clusters with their states", Args: noArgs, Example: "  belfry instance list",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			all, err := to.instances(cmd.Context())
-			if err != nil {
-				return err
-			}
-			v := view{columns: columns("NAME", "STATE", "BROKERS", "FLAVOR", "USED", "BOOTSTRAP SERVERS", "+ID", "+REASON"), body: all}
-			for _, i := range all {
-				v.rows = append(v.rows, []string{i.Name, i.Status, strconv.Itoa(i.Brokers), i.Flavor, size(i.Used), i.bootstrap(), i.ID, i.Reason})
-			}
-			return c.show(cmd.OutOrStdout(), v)
-		},
-	}
-}
-
-func instanceCreate(c *client, to *managerTarget) *cobra.Command {
+func instanceCreate(c *client, to *apiTarget) *cobra.Command {
 	var storage, user string
 	var brokers int
 	var tags []string
@@ -86,13 +70,9 @@ func instanceCreate(c *client, to *managerTarget) *cobra.Command {
 			if err := gigabytes(body, "storage_space", storage); err != nil {
 				return err
 			}
-			labels := []map[string]string{}
-			for _, t := range tags {
-				key, value, ok := strings.Cut(t, "=")
-				if !ok {
-					return usageError{fmt.Errorf("--tag %q: want KEY=VALUE", t)}
-				}
-				labels = append(labels, map[string]string{"key": key, "value": value})
+			labels, err := parseTags("--tag", tags)
+			if err != nil {
+				return err
 			}
 			body["tags"] = labels
 			if user != "" {
@@ -179,7 +159,7 @@ func gigabytes(body map[string]any, name, text string) error {
 	return nil
 }
 
-func instanceChange(c *client, to *managerTarget) *cobra.Command {
+func instanceChange(c *client, to *apiTarget) *cobra.Command {
 	var storage string
 	var brokers int
 	info, larger := map[string]any{}, map[string]any{}
@@ -225,22 +205,17 @@ func instanceChange(c *client, to *managerTarget) *cobra.Command {
 	return cmd
 }
 
-func instanceRestart(c *client, to *managerTarget) *cobra.Command {
+func instanceRestart(to *apiTarget) *cobra.Command {
 	var brokers []int32
 	var offline bool
 	cmd := &cobra.Command{
-		Use: "restart NAME", Short: "Restart the brokers of a cluster, one after the other, or start them", Args: exactly(1, "one name"),
-		Example: "  belfry instance restart orders\n  belfry instance restart orders --brokers 2",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := to.find(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			made := begunBody{ID: id}
-			if err := to.ask(cmd.Context(), http.MethodPost, "/v2/-/instances/"+id+"/restart", map[string]any{"brokers": brokers, "accept_offline": offline}, &made); err != nil {
-				return err
-			}
-			return to.wait(cmd, c, made, "instance %s was restarted", args[0])
+		Use: "restart NAME…", Short: "Restart the brokers of clusters, one after the other, or start them", Args: atLeastOne("name"),
+		Example: "  belfry instance restart orders payments\n  belfry instance restart orders --brokers 2",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return to.eachInstance(cmd, names, "instance %s was restarted", func(_ string, made *begunBody) error {
+				body := map[string]any{"brokers": brokers, "accept_offline": offline}
+				return to.ask(cmd.Context(), http.MethodPost, "/v2/-/instances/"+made.ID+"/restart", body, made)
+			})
 		},
 	}
 	cmd.Flags().Int32SliceVar(&brokers, "brokers", nil, "IDs of the brokers (default: all)")
@@ -248,31 +223,30 @@ func instanceRestart(c *client, to *managerTarget) *cobra.Command {
 	return cmd
 }
 
-func instanceDelete(c *client, to *managerTarget) *cobra.Command {
+func instanceDelete(to *apiTarget) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "delete NAME", Short: "Delete a cluster with all its messages", Args: exactly(1, "one name"), Example: "  belfry instance delete orders --yes",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			id, err := to.find(cmd.Context(), args[0])
-			if err != nil {
-				return err
-			}
-			if err := confirm(cmd, yes, fmt.Sprintf("Instance %s will be deleted with all its messages.", args[0]), args[0]); err != nil {
-				return err
-			}
-			var answer struct {
-				Results []struct {
-					Job   string `json:"job_id"`
-					Error string `json:"error_msg"`
-				} `json:"results"`
-			}
-			if err := to.ask(cmd.Context(), http.MethodPost, "/v2/-/instances/action", map[string]any{"action": "delete", "instances": []string{id}}, &answer); err != nil {
-				return err
-			}
-			if len(answer.Results) != 1 || answer.Results[0].Error != "" {
-				return fmt.Errorf("cannot delete instance %s: %v", args[0], answer.Results)
-			}
-			return to.wait(cmd, c, begunBody{id, answer.Results[0].Job}, "instance %s is deleted", args[0])
+		Use: "delete NAME…", Short: "Delete clusters with all their messages", Args: atLeastOne("name"), Example: "  belfry instance delete orders --yes",
+		RunE: func(cmd *cobra.Command, names []string) error {
+			return to.eachInstance(cmd, names, "instance %s is deleted", func(name string, made *begunBody) error {
+				if err := confirm(cmd, yes, fmt.Sprintf("Instance %s will be deleted with all its messages.", name), name); err != nil {
+					return err
+				}
+				var answer struct {
+					Results []struct {
+						Job   string `json:"job_id"`
+						Error string `json:"error_msg"`
+					} `json:"results"`
+				}
+				if err := to.ask(cmd.Context(), http.MethodPost, "/v2/-/instances/action", map[string]any{"action": "delete", "instances": []string{made.ID}}, &answer); err != nil {
+					return err
+				}
+				if len(answer.Results) != 1 || answer.Results[0].Error != "" {
+					return fmt.Errorf("cannot delete instance %s: %v", name, answer.Results)
+				}
+				made.Job = answer.Results[0].Job
+				return nil
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
@@ -285,47 +259,44 @@ type begunBody struct {
 	Job string `json:"job_id"`
 }
 
-// lookEvery is how often a command asks for the progress of a task.
-const lookEvery = 200 * time.Millisecond
-
-// wait waits until a task has ended, and tells its steps.
-func (t *managerTarget) wait(cmd *cobra.Command, c *client, made begunBody, done, name string) error {
-	said := ""
-	for made.Job != "" {
-		var answer struct {
-			Tasks []struct {
-				Status, Detail, Error string
-			} `json:"tasks"`
-		}
-		if err := t.ask(cmd.Context(), http.MethodGet, "/v2/-/instances/default/tasks/"+url.PathEscape(made.Job), nil, &answer); err != nil {
+// wait blocks until the task has ended, if there is one, and writes the result.
+func (t *apiTarget) wait(cmd *cobra.Command, c *client, made begunBody, done, name string) error {
+	if made.Job != "" {
+		if err := t.follow(cmd, made.Job); err != nil {
 			return err
-		}
-		if len(answer.Tasks) != 1 {
-			return errors.New("the manager does not know the task any more")
-		}
-		one := answer.Tasks[0]
-		if one.Detail != said {
-			said = one.Detail
-			c.say(cmd.OutOrStdout(), "%s", said)
-		}
-		if one.Status == "SUCCESS" {
-			break
-		}
-		if one.Status != "EXECUTING" {
-			return errors.New(cmp.Or(one.Error, "the task has ended: "+one.Status))
-		}
-		select {
-		case <-cmd.Context().Done():
-			return fmt.Errorf("%w; the manager goes on", cmd.Context().Err())
-		case <-time.After(lookEvery):
 		}
 	}
 	c.say(cmd.OutOrStdout(), done, name)
 	return c.done(cmd.OutOrStdout(), made)
 }
 
+// eachInstance begins a task for one instance after the other, and waits for each. Programs get the task of a single instance, and of
+// several a list.
+func (t *apiTarget) eachInstance(cmd *cobra.Command, names []string, done string, begin func(name string, made *begunBody) error) error {
+	start := func(name string) (made begunBody, err error) {
+		if made.ID, err = t.find(cmd.Context(), name); err == nil {
+			err = begin(name, &made)
+		}
+		return made, err
+	}
+	if len(names) == 1 {
+		made, err := start(names[0])
+		if err != nil {
+			return err
+		}
+		return t.wait(cmd, t.c, made, done, names[0])
+	}
+	return t.c.actOnEach(cmd, names, done, func(name string) error {
+		made, err := start(name)
+		if err != nil {
+			return err
+		}
+		return t.follow(cmd, made.Job)
+	})
+}
+
 // instances returns all that the manager has.
-func (t *managerTarget) instances(ctx context.Context) ([]instanceBody, error) {
+func (t *apiTarget) instances(ctx context.Context) ([]instanceBody, error) {
 	var list struct {
 		Instances []instanceBody `json:"instances"`
 	}
@@ -334,7 +305,7 @@ func (t *managerTarget) instances(ctx context.Context) ([]instanceBody, error) {
 }
 
 // find returns the ID of an instance that has a name or ID.
-func (t *managerTarget) find(ctx context.Context, name string) (string, error) {
+func (t *apiTarget) find(ctx context.Context, name string) (string, error) {
 	all, err := t.instances(ctx)
 	var names []string
 	for _, i := range all {
@@ -347,22 +318,4 @@ func (t *managerTarget) find(ctx context.Context, name string) (string, error) {
 		return "", err
 	}
 	return "", fmt.Errorf("there is no instance %q; there are: %s", name, cmp.Or(strings.Join(names, ", "), "none"))
-}
-
-// decode reads an answer of the management API.
-func decode(r *http.Response, out any) error {
-	defer r.Body.Close()
-	if r.StatusCode >= http.StatusBadRequest {
-		var p struct {
-			Text string `json:"error_msg"`
-		}
-		if err := json.NewDecoder(r.Body).Decode(&p); err != nil || p.Text == "" {
-			return fmt.Errorf("the manager answers %s", r.Status)
-		}
-		return errors.New(p.Text)
-	}
-	if out == nil {
-		return nil
-	}
-	return json.NewDecoder(r.Body).Decode(out)
 }

@@ -18,6 +18,9 @@ import (
 // localLimit bounds what a `belfry local` command waits for.
 const localLimit = 3 * time.Minute
 
+// localDir is where a cluster on this machine has its files unless told otherwise.
+const localDir = "belfry-local"
+
 func localCommand(c *client) *cobra.Command {
 	cmd := noun("local", "Run a whole cluster of processes on this machine",
 		localUp(c), localStatus(c), localAdd(c),
@@ -27,7 +30,7 @@ func localCommand(c *client) *cobra.Command {
 		localOne(c, "pause", "Freeze a node (SIGSTOP)", func(l *local.Cluster, _ context.Context, id int) error { return l.Pause(id) }),
 		localOne(c, "resume", "Let a frozen node go on", func(l *local.Cluster, _ context.Context, id int) error { return l.Resume(id) }),
 		localRolling(c), localDown(c))
-	cmd.PersistentFlags().String("dir", "belfry-local", "directory of the cluster: configuration, data and output of every node")
+	cmd.PersistentFlags().String("dir", localDir, "directory of the cluster: configuration, data and output of every node")
 	return cmd
 }
 

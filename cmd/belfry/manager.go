@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,7 +16,6 @@ import (
 	"github.com/belfry-mq/belfry/agent/console"
 	"github.com/belfry-mq/belfry/agent/console/web"
 	"github.com/belfry-mq/belfry/agent/task"
-	"github.com/belfry-mq/belfry/broker/certs"
 	"github.com/belfry-mq/belfry/broker/config"
 	"github.com/belfry-mq/belfry/cmd/belfry/manager"
 )
@@ -116,7 +114,7 @@ func openManager(v *config.Values, o manager.Options, log *slog.Logger) (k *mana
 	if err != nil {
 		return nil, errors.Join(err, door.Close())
 	}
-	return k, k.tell()
+	return k, k.port.writeContact(filepath.Join(k.dir, contactFile), manager.TokenFile(k.dir))
 }
 
 // releases returns the Kafka versions that a cluster can have.
@@ -142,22 +140,6 @@ func clusterSettings(v *config.Values) (map[string]string, error) {
 		all[row.Name] = text
 	}
 	return all, nil
-}
-
-// contactFile says to commands on this machine where the manager is.
-const contactFile = "manager.json"
-
-type contact struct {
-	URL       string `json:"url"`
-	Authority string `json:"authority"` // file with the certificate by which to know it
-}
-
-func (k *managerProcess) tell() error {
-	b, err := json.Marshal(contact{k.port.address(), filepath.Join(k.dir, consoleFolder, certs.AuthorityFile)})
-	if err != nil {
-		return err
-	}
-	return certs.Replace(filepath.Join(k.dir, contactFile), append(b, '\n'), 0o600)
 }
 
 // run serves until ctx ends. Background tasks end with it.

@@ -100,6 +100,18 @@ func (m *managed) until(what string, done func() bool) {
 	await.Until(m.t, what, done)
 }
 
+// readsInstance asks the manager about its instance orders, and through it that instance's nodes.
+func (m *managed) readsInstance() {
+	t, at := m.t, " --dir "+m.dir
+	says(t, "instance list --tag team=shop --state running"+at, exitOK, "orders RUNNING 3")
+	says(t, "instance list --tag team=other -o json"+at, exitOK, `^\[\]$`)
+	says(t, "instance describe orders"+at, exitOK, "brokers 3 .* tags team=shop .* SASL_SSL")
+	says(t, "instance describe"+at, exitUsage, "wants the name")
+	says(t, "task list"+at, exitOK, "create instance .* SUCCESS")
+	says(t, "certificate list"+at, exitUsage, "--instance")
+	says(t, "certificate authority --instance orders"+at, exitOK, "BEGIN CERTIFICATE")
+}
+
 // TestInstanceLife creates a cluster by command, uses it, changes it, kills a node, ends the manager, and deletes it with the next one.
 func TestInstanceLife(t *testing.T) {
 	m := &managed{t: t, bin: nodetest.Binary(t), dir: filepath.Join(t.TempDir(), "clusters")}
@@ -114,6 +126,7 @@ func TestInstanceLife(t *testing.T) {
 	if i := m.only(); i.Status != "RUNNING" || i.Brokers != 3 || !i.Secured || strings.Count(i.bootstrap(), ":") != 3 {
 		t.Errorf("created: %+v", i)
 	}
+	m.readsInstance()
 	client := filepath.Join(m.dir, id, "node-1", "security", "client", "client.properties")
 	var b bytes.Buffer
 	if code := run(t.Context(), []string{"user", "list", "--command-config", client}, strings.NewReader(""), &b, &b); code != exitOK || !strings.Contains(b.String(), "anna") {
@@ -148,7 +161,9 @@ func TestInstanceLife(t *testing.T) {
 	if i := m.only(); i.Status != "RUNNING" || i.Brokers != 4 {
 		t.Errorf("with the next manager: %+v", i)
 	}
-	m.must("restart", "payments", "--brokers", "2")
+	if code, out := m.belfry("restart", "nowhere", "payments", "--brokers", "2"); code != exitPartial || !strings.Contains(out, "payments was restarted") {
+		t.Errorf("restart of two instances, of which one exists: %d %s", code, out)
+	}
 	m.must("delete", "payments", "--yes")
 	if _, err := os.Stat(filepath.Join(m.dir, id)); !os.IsNotExist(err) {
 		t.Errorf("the folder of the deleted cluster: %v", err)

@@ -19,7 +19,7 @@ import (
 const longestMessage = 10_485_760
 
 func messageCommand(c *client) *cobra.Command {
-	return noun("message", "Produce, consume and delete messages", messageProduce(c), messageConsume(c), messageDelete(c))
+	return noun("message", "Produce, consume, search and delete messages", messageProduce(c), messageConsume(c), messageSearch(c), messageDelete(c))
 }
 
 type produceFlags struct {

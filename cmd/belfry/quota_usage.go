@@ -24,29 +24,30 @@ type usageBody struct {
 
 func quotaUsage(c *client) *cobra.Command {
 	var agents agentTargets
-	var top int
+	var broker int32
+	only := usageFilter{rate: rateFlag{noLimit}}
 	cmd := &cobra.Command{
 		Use: "usage", Short: "Show which clients write and read most, in the last minutes", Args: noArgs,
 		Long:    "Show which clients write and read most, as the agents have kept it of the last five minutes.\n\n(others) are all without a series of their own.",
-		Example: "  belfry quota usage --top 5",
+		Example: "  belfry quota usage --top 5\n  belfry quota usage --broker 0 --direction produce --min-rate 10MB --min-percent 20",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := only.check(); err != nil {
+				return err
+			}
+			selector := ""
+			if cmd.Flags().Changed("broker") {
+				selector = fmt.Sprintf(`{kafka_broker="%d"}`, broker)
+			}
 			found := map[[2]string]*usageBody{}
 			for metric, set := range map[string]func(*usageBody, float64){
 				"belfry_client_in_bytes_total":  func(u *usageBody, v float64) { u.Produced = v },
 				"belfry_client_out_bytes_total": func(u *usageBody, v float64) { u.Consumed = v },
 			} {
-				if err := rates(cmd, agents, metric, found, set); err != nil {
+				if err := rates(cmd, agents, metric+selector, found, set); err != nil {
 					return err
 				}
 			}
-			all := make([]usageBody, 0, len(found))
-			for _, u := range found {
-				all = append(all, *u)
-			}
-			slices.SortFunc(all, func(a, b usageBody) int {
-				return cmp.Or(cmp.Compare(b.Produced+b.Consumed, a.Produced+a.Consumed), cmp.Compare(a.User+a.ClientID, b.User+b.ClientID))
-			})
-			all = all[:min(len(all), max(top, 0))]
+			all := only.apply(found)
 			v := view{columns: columns("USER", "CLIENT ID", "PRODUCES", "CONSUMES"), body: all}
 			for _, u := range all {
 				v.rows = append(v.rows, []string{u.User, u.ClientID, size(int64(u.Produced)) + "/s", size(int64(u.Consumed)) + "/s"})
@@ -55,8 +56,64 @@ func quotaUsage(c *client) *cobra.Command {
 		},
 	}
 	agentFlag(cmd, &agents)
-	cmd.Flags().IntVar(&top, "top", 20, "how many clients")
+	cmd.Flags().IntVar(&only.top, "top", 20, "how many clients")
+	cmd.Flags().Int32Var(&broker, "broker", 0, "only on this broker (default: the sum of all)")
+	cmd.Flags().StringVar(&only.direction, "direction", "", "sort and filter by produce or consume alone (default: by both)")
+	cmd.Flags().Var(&only.rate, "min-rate", "only clients with at least so many `BYTES` a second, such as 10MB")
+	cmd.Flags().Float64Var(&only.percent, "min-percent", 0, "only clients with at least so many `PERCENT` of what all produce, or consume")
+	completeFixed(cmd, "direction", []string{"produce", "consume"})
+	completeWith(cmd, "broker", c.completeBrokers)
 	return cmd
+}
+
+// usageFilter says which clients are shown.
+type usageFilter struct {
+	top       int
+	direction string // "": both
+	rate      rateFlag
+	percent   float64
+}
+
+func (f usageFilter) check() error {
+	if !slices.Contains([]string{"", "produce", "consume"}, f.direction) {
+		return usageError{fmt.Errorf("--direction %q is unknown: want produce or consume", f.direction)}
+	}
+	if !(f.percent >= 0 && f.percent <= 100) {
+		return usageError{fmt.Errorf("--min-percent %v: want 0 to 100", f.percent)}
+	}
+	return nil
+}
+
+// apply returns the clients that pass, the largest first.
+func (f usageFilter) apply(found map[[2]string]*usageBody) []usageBody {
+	var sum usageBody
+	for _, u := range found {
+		sum.Produced, sum.Consumed = sum.Produced+u.Produced, sum.Consumed+u.Consumed
+	}
+	passes := func(rate, total float64) bool {
+		return rate >= float64(f.rate.bytes) && (f.percent == 0 || rate > 0 && 100*rate >= f.percent*total)
+	}
+	all := []usageBody{}
+	for _, u := range found {
+		if f.direction != "consume" && passes(u.Produced, sum.Produced) || f.direction != "produce" && passes(u.Consumed, sum.Consumed) {
+			all = append(all, *u)
+		}
+	}
+	slices.SortFunc(all, func(a, b usageBody) int {
+		return cmp.Or(cmp.Compare(f.counted(b), f.counted(a)), cmp.Compare(a.User+a.ClientID, b.User+b.ClientID))
+	})
+	return all[:min(len(all), max(f.top, 0))]
+}
+
+// counted returns the rate by which clients are sorted.
+func (f usageFilter) counted(u usageBody) float64 {
+	switch f.direction {
+	case "produce":
+		return u.Produced
+	case "consume":
+		return u.Consumed
+	}
+	return u.Produced + u.Consumed
 }
 
 // rates asks the history for the rate of a counter of each client.

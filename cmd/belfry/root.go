@@ -97,6 +97,8 @@ func newProgram() (*cobra.Command, *client) {
 		serverCommand(), agentCommand(c), configCommand(c), versionCommand(c), benchCommand(), ruleCommand(c), alarmCommand(c), silenceCommand(c), notificationCommand(c), demoCommand(),
 		topicCommand(c), messageCommand(c), groupCommand(c), userCommand(c), aclCommand(c), quotaCommand(c), clusterCommand(c), balanceCommand(c), localCommand(c), contextCommand(c),
 		securityCommand(c), tokenCommand(c), auditCommand(c), managerCommand(), instanceCommand(c),
+		brokerCommand(c), diskCommand(c), tagCommand(c), taskCommand(c), metricCommand(c), policyCommand(c), consoleCommand(c),
+		certificateCommand(c), sampleCommand(c),
 	)
 	return root, c
 }

@@ -15,7 +15,7 @@ import (
 )
 
 func ruleCommand(c *client) *cobra.Command {
-	return noun("rule", "Check, list and change alarm rules", ruleCheck(c), ruleList(c), ruleCreate(c), ruleAlter(c), ruleDelete(c), rulePrometheus())
+	return noun("rule", "Check, list and change alarm rules", ruleCheck(c), ruleList(c), ruleCreate(c), ruleAlter(c), ruleDelete(c), rulePreview(c), rulePrometheus())
 }
 
 // loadRules reads the built-in rules, the configuration's files and those named here.

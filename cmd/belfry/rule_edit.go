@@ -19,22 +19,25 @@ const ruleWait = 15 * time.Second
 // whereRules says where these commands keep what they change.
 const whereRules = "\n\nAll nodes of the cluster take it over within ten seconds, and keep it over restarts. What is changed so goes before\nthe files of alarm.rules."
 
+// ruleTexts are the fields of a rule that are texts, each with its help.
+var ruleTexts = [][2]string{
+	{"metric", "what is measured, e.g. topic_messages_remained"},
+	{"match", "only objects with these labels, e.g. 'kafka_topics=\"orders\"'"},
+	{"condition", "when it fires, e.g. \"> 80 %\""},
+	{"aggregation", "which value of a period counts: raw, avg, max, min, sum, increase"},
+	{"period", "time that the aggregation looks at, e.g. 5m"},
+	{"severity", "critical, major, minor or info"},
+	{"summary", "one line that says what is wrong"},
+	{"advice", "what to do"},
+	{"window", "time of day in which an alarm can begin, e.g. 08:00-20:00"},
+	{"repeat", "sent again after this time, e.g. 4h, or once"},
+}
+
 // ruleFlags adds a flag for each field of a rule, and returns what reads those that were given.
 func ruleFlags(cmd *cobra.Command) func() rules.Fields {
 	f := cmd.Flags()
 	text := map[string]*string{}
-	for _, flag := range [][2]string{
-		{"metric", "what is measured, e.g. topic_messages_remained"},
-		{"match", "only objects with these labels, e.g. 'kafka_topics=\"orders\"'"},
-		{"condition", "when it fires, e.g. \"> 80 %\""},
-		{"aggregation", "which value of a period counts: raw, avg, max, min, sum, increase"},
-		{"period", "time that the aggregation looks at, e.g. 5m"},
-		{"severity", "critical, major, minor or info"},
-		{"summary", "one line that says what is wrong"},
-		{"advice", "what to do"},
-		{"window", "time of day in which an alarm can begin, e.g. 08:00-20:00"},
-		{"repeat", "sent again after this time, e.g. 4h, or once"},
-	} {
+	for _, flag := range ruleTexts {
 		text[flag[0]] = f.String(flag[0], "", flag[1])
 	}
 	periods := f.Int("for", 0, "periods in a row until the alarm")

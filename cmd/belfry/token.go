@@ -63,7 +63,7 @@ func tokenCreate(c *client) *cobra.Command {
 					}
 					return c.tellToken(cmd, &made)
 				}
-				if err := intoFile(file, func() (string, error) { err := create(); return loginLines(made), err }); err != nil {
+				if err := intoFile(file, "belfry token list", func() (string, error) { err := create(); return loginLines(made), err }); err != nil {
 					return err
 				}
 				made.Password, made.File = "", file
@@ -102,7 +102,7 @@ func loginLines(t newTokenBody) string {
 
 // intoFile writes a secret into a new file that only its owner can read. Why it is opened before there is a secret: one that cannot be written is
 // lost.
-func intoFile(name string, secret func() (string, error)) error {
+func intoFile(name, listCommand string, secret func() (string, error)) error {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return fmt.Errorf("cannot write the token: %w", err)
@@ -113,7 +113,7 @@ func intoFile(name string, secret func() (string, error)) error {
 	}
 	_, err = f.WriteString(text)
 	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("cannot write the token, which exists now; `belfry token list` shows it: %w", err)
+		return fmt.Errorf("cannot write the token, which exists now; `%s` shows it: %w", listCommand, err)
 	}
 	return nil
 }

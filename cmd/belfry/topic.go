@@ -16,7 +16,7 @@ import (
 
 func topicCommand(c *client) *cobra.Command {
 	return noun("topic", "Create, list, describe, alter and delete topics",
-		topicCreate(c), topicList(c), topicDescribe(c), topicAlter(c), topicAccess(c), topicDelete(c), topicLead(c), topicDamage(c))
+		topicCreate(c), topicList(c), topicExport(c), topicDescribe(c), topicAlter(c), topicAccess(c), topicDelete(c), topicLead(c), topicDamage(c))
 }
 
 // settings reads NAME=VALUE arguments.
@@ -141,6 +141,15 @@ func topicList(c *client) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&internal, "internal", false, "also the broker's own topics")
+	return cmd
+}
+
+func topicExport(c *client) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "export", Short: "Write the topics with their main settings as CSV, or the first 5000 as XLSX", Args: noArgs,
+		Example: "  belfry topic export\n  belfry topic export --file topics.xlsx",
+	}
+	cmd.RunE = newQuery(cmd, c.askBrokers).download(c, instancePath+"topics/export", 0o644, "csv", "xlsx")
 	return cmd
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/belfry-mq/belfry/broker/auth"
+	"github.com/belfry-mq/belfry/broker/textfile"
 )
 
 // passwordHelp says where a password comes from.
@@ -87,7 +88,7 @@ const longestLine = 4096
 
 // firstLine returns the one line that a source has, without its end.
 func firstLine(r io.Reader, name string) (string, error) {
-	b, err := io.ReadAll(io.LimitReader(r, longestLine+1))
+	b, err := io.ReadAll(io.LimitReader(textfile.Marked(r), longestLine+1))
 	if err != nil {
 		return "", fmt.Errorf("cannot read the password: %w", err)
 	}
