@@ -90,6 +90,11 @@ func TestManagementCommands(t *testing.T) {
 	t.Run("tokens", tokensAndKeys)
 	t.Run("files", downloads)
 	t.Run("history", pastValues)
+	await.Until(t, "the usage of the commands' client is shown", func() bool {
+		_, said := belfry(t, "quota usage --broker 0 --agent "+n.Metrics)
+		return strings.Contains(said, "admin belfry-cli")
+	})
+	says(t, "quota usage --broker 9 --agent "+n.Metrics, exitOK, "CONSUMES$")
 	_, events := belfry(t, "audit list --limit 1000 -o json")
 	for _, secret := range []string{contentOf(t, localToken), contentOf(t, "ann.token"), "Wonder-land7"} {
 		if strings.Contains(n.Log()+events, strings.TrimSpace(secret)) {

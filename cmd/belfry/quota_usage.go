@@ -91,7 +91,7 @@ func (f usageFilter) apply(found map[[2]string]*usageBody) []usageBody {
 		sum.Produced, sum.Consumed = sum.Produced+u.Produced, sum.Consumed+u.Consumed
 	}
 	passes := func(rate, total float64) bool {
-		return rate >= float64(f.rate.bytes) && (f.percent == 0 || rate > 0 && 100*rate >= f.percent*total)
+		return (f.rate.bytes == noLimit || rate >= float64(f.rate.bytes)) && (f.percent == 0 || rate > 0 && 100*rate >= f.percent*total)
 	}
 	all := []usageBody{}
 	for _, u := range found {
