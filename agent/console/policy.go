@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -21,6 +22,17 @@ type Statement struct {
 	Action    texts                       `json:"Action"`              // such as dms:topic:create; * stands for any text
 	Resource  texts                       `json:"Resource,omitempty"`  // IDs of instances, also as dms:*:*:kafka:ID; none: all
 	Condition map[string]map[string]texts `json:"Condition,omitempty"` // operator → key → values; all have to hold
+}
+
+// UnmarshalJSON refuses unknown fields. Why: without its misspelt Resource or Condition a statement allows more than it should.
+func (s *Statement) UnmarshalJSON(b []byte) error {
+	type fields Statement
+	d := json.NewDecoder(bytes.NewReader(b))
+	d.DisallowUnknownFields()
+	if err := d.Decode((*fields)(s)); err != nil {
+		return fmt.Errorf("%w: a statement has Effect, Action, Resource and Condition", err)
+	}
+	return nil
 }
 
 // texts are one or several texts: JSON may have a single one without a list.
@@ -103,10 +115,7 @@ func decide(policies []Policy, q question) bool {
 }
 
 func (s Statement) concerns(q question) bool {
-	names := namesOf(q.action)
-	if !slices.ContainsFunc(s.Action, func(p string) bool {
-		return slices.ContainsFunc(names, func(name string) bool { return like(p, name) })
-	}) {
+	if !slices.ContainsFunc(s.Action, func(p string) bool { return covers(p, q.action) }) {
 		return false
 	}
 	if len(s.Resource) > 0 && !slices.ContainsFunc(s.Resource, func(p string) bool { return like(p[strings.LastIndexByte(p, ':')+1:], q.instance) }) {
@@ -122,6 +131,11 @@ func (s Statement) concerns(q question) bool {
 	return true
 }
 
+// covers reports whether a pattern matches one of the names of an action.
+func covers(pattern, action string) bool {
+	return slices.ContainsFunc(namesOf(action), func(name string) bool { return like(pattern, name) })
+}
+
 // manageAccess is the action for users and policies of the console. No wider name has it: who may change an instance must not be able to
 // give himself more.
 const manageAccess = "dms:access:manage"
@@ -135,6 +149,8 @@ func namesOf(action string) []string {
 		return []string{action}
 	case strings.HasPrefix(parts[2], "get"), strings.HasPrefix(parts[2], "list"):
 		return []string{action, "dms:instance:get"}
+	case action == "dms:user:modify": // the password of a Kafka user
+		return []string{action, "dms:instance:modify", "dms:instance:modifyAuthInfo", "dms:instance:resetAuthInfo"}
 	}
 	return []string{action, "dms:instance:modify"}
 }
@@ -168,6 +184,7 @@ func (p Policy) check() error {
 	if len(p.Statement) == 0 {
 		return problemOf(badValue, "the policy has no Statement")
 	}
+	operations := Operations()
 	for i, s := range p.Statement {
 		if err := oneOf("Effect", s.Effect, allow, deny); err != nil {
 			return err
@@ -179,6 +196,9 @@ func (p Policy) check() error {
 			if !strings.HasPrefix(strings.ToLower(a), "dms:") && a != "*" || a != "*" && strings.Count(a, ":") != 2 {
 				return problemOf(badValue, "Action %q is none: want dms:RESOURCE:OPERATION, such as dms:topic:create", a)
 			}
+			if s.Effect == deny && !slices.ContainsFunc(operations, func(o Operation) bool { return covers(a, o.Action) }) {
+				return problemOf(badValue, "Action %q denies nothing, as no operation has it: /openapi.json has the action of each as x-action", a)
+			}
 		}
 		for operator, keys := range s.Condition {
 			if err := oneOf("the operator of Condition", operator, isBool, isBoolIfExists, isNullOrEmpty); err != nil {
@@ -187,6 +207,9 @@ func (p Policy) check() error {
 			for _, k := range slices.Sorted(maps.Keys(keys)) {
 				if err := oneOf("the key of Condition", k, ofSSL, ofPublic); err != nil {
 					return err
+				}
+				if len(keys[k]) == 0 || slices.ContainsFunc(keys[k], func(v string) bool { return !like("true", v) && !like("false", v) }) {
+					return problemOf(badValue, "the Condition %s is %q: want true or false", k, keys[k])
 				}
 			}
 		}

@@ -79,6 +79,10 @@ func TestPoliciesDecide(t *testing.T) {
 func TestFaultyPoliciesAreRefused(t *testing.T) {
 	for _, text := range []string{
 		`{}`,
+		`{"Statement": [{"Effect": "Allow", "Action": "dms:*:*", "Resources": "p1"}]}`,
+		`{"Statement": [{"Effect": "Deny", "Action": "dms:topics:delete"}]}`,
+		`{"Statement": [{"Effect": "Deny", "Action": "dms:*:*", "Condition": {"Bool": {"dms:ssl": "flase"}}}]}`,
+		`{"Statement": [{"Effect": "Deny", "Action": "dms:*:*", "Condition": {"Bool": {"dms:ssl": []}}}]}`,
 		`{"Statement": [{"Effect": "deny", "Action": "dms:topic:delete"}]}`,
 		`{"Statement": [{"Effect": "Deny"}]}`,
 		`{"Statement": [{"Effect": "Deny", "Action": "topic:delete"}]}`,
@@ -87,11 +91,17 @@ func TestFaultyPoliciesAreRefused(t *testing.T) {
 		`{"Statement": [{"Effect": "Deny", "Action": "dms:*:*", "Condition": {"Bool": {"dms:tls": "true"}}}]}`,
 	} {
 		var p Policy
-		if err := json.Unmarshal([]byte(text), &p); err != nil {
-			t.Fatal(err)
-		}
-		if p.check() == nil {
+		if json.Unmarshal([]byte(text), &p) == nil && p.check() == nil {
 			t.Errorf("%s is taken", text)
+		}
+	}
+}
+
+func TestPasswordsCanBeDeniedByTheActionsOfTheReference(t *testing.T) {
+	for _, action := range []string{"dms:instance:resetAuthInfo", "dms:instance:modifyAuthInfo"} {
+		policies := []Policy{systemPolicies()[fullAccess], {Statement: []Statement{{Effect: deny, Action: texts{action}}}}}
+		if decide(policies, question{action: "dms:user:modify"}) || !decide(policies, question{action: "dms:topic:modify"}) {
+			t.Errorf("to deny %s has to deny changes of passwords, and no others", action)
 		}
 	}
 }

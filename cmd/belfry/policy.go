@@ -63,7 +63,7 @@ func policySet(to *apiTarget) *cobra.Command {
 	}
 }
 
-// readPolicy refuses unknown fields. Why: without its misspelled Resource or Condition a statement allows more than it should.
+// readPolicy reads a file, or standard input for -.
 func readPolicy(cmd *cobra.Command, file string) (p console.Policy, err error) {
 	var text []byte
 	if file == "-" {
@@ -76,7 +76,6 @@ func readPolicy(cmd *cobra.Command, file string) (p console.Policy, err error) {
 		return p, err
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
 	var syntax *json.SyntaxError
 	switch err = d.Decode(&p); {
 	case errors.As(err, &syntax):
