@@ -205,7 +205,11 @@ func (f *file) damaged(err error) error {
 func (f *file) unwrap(ctx context.Context, w Wrapper) (keys disk.DataKeys, err error) {
 	b, err := w.Unwrap(ctx, f.Wrapped)
 	if err != nil {
-		return nil, fmt.Errorf("cannot decrypt the data keys of log directory %q, which are encrypted with %s, with %s: %w", f.path, f.Wrapper, w, err)
+		other := ""
+		if f.Wrapper != w.String() {
+			other = ", which are encrypted with " + f.Wrapper + ","
+		}
+		return nil, fmt.Errorf("cannot decrypt the data keys of log directory %q%s with %s: %w", f.path, other, w, err)
 	}
 	var k disk.DataKey
 	size := len(k.ID) + len(k.Secret)

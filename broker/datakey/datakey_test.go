@@ -90,7 +90,7 @@ func (m *mock) answer(w http.ResponseWriter, r *http.Request) {
 	}
 	if status != 0 {
 		w.WriteHeader(status)
-		_, _ = w.Write([]byte(`{"errors":["no"]}`))
+		_, _ = w.Write([]byte(`{"errors":["2 errors occurred:\n\t* no\n\t* never\n\n"]}`))
 		return
 	}
 	_ = json.NewEncoder(w).Encode(map[string]any{"data": data})
@@ -211,11 +211,12 @@ func TestVaultRefuses(t *testing.T) {
 	vault := startMock(t)
 	for status, want := range map[int]string{
 		http.StatusForbidden: "allow it to update ring/encrypt/bells", http.StatusServiceUnavailable: "unseal it", http.StatusNotFound: "enable the transit secrets engine at ring",
-		http.StatusBadRequest: "log.encryption.vault.key", http.StatusBadGateway: "status 502 (no)", http.StatusOK: "without ciphertext",
+		http.StatusBadRequest: "log.encryption.vault.key", http.StatusBadGateway: "status 502 (2 errors occurred: * no * never)", http.StatusOK: "without ciphertext",
 	} {
 		vault.status.Store(int64(status))
 		_, err := Open(t.Context(), disk.NewMemory(0), "/new", wrapper(t, vault.settings(t)))
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), vault.URL) || strings.Contains(err.Error(), "s.token") {
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), vault.URL) || strings.Contains(err.Error(), "s.token") ||
+			strings.Contains(err.Error(), "\n") {
 			t.Errorf("status %d of Vault gives %v", status, err)
 		}
 	}

@@ -137,5 +137,6 @@ func (v *vault) refused(status int, operation string, why []string) error {
 	case http.StatusServiceUnavailable:
 		remedy = "it is sealed or in maintenance: unseal it"
 	}
-	return fmt.Errorf("the Vault at %s refuses with status %d (%s): %s", v.address, status, strings.Join(why, "; "), remedy)
+	said := strings.Join(strings.Fields(strings.Join(why, "; ")), " ") // Vault lists several errors on several lines
+	return fmt.Errorf("the Vault at %s refuses with status %d (%s): %s", v.address, status, said, remedy)
 }
