@@ -94,7 +94,7 @@ func newProgram() (*cobra.Command, *client) {
 	completeFixed(root, "output", outputs)
 	completeWith(root, "context", completeContexts)
 	root.AddCommand(
-		serverCommand(), agentCommand(c), configCommand(c), versionCommand(c), benchCommand(), ruleCommand(c), alarmCommand(c), silenceCommand(c), notificationCommand(c), demoCommand(),
+		initCommand(), serverCommand(), agentCommand(c), configCommand(c), versionCommand(c), benchCommand(), ruleCommand(c), alarmCommand(c), silenceCommand(c), notificationCommand(c), demoCommand(),
 		topicCommand(c), messageCommand(c), groupCommand(c), userCommand(c), aclCommand(c), quotaCommand(c), clusterCommand(c), balanceCommand(c), localCommand(c), contextCommand(c),
 		securityCommand(c), tokenCommand(c), auditCommand(c), managerCommand(), instanceCommand(c),
 		brokerCommand(c), diskCommand(c), tagCommand(c), taskCommand(c), metricCommand(c), policyCommand(c), consoleCommand(c),
