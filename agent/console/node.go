@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/belfry-mq/belfry/agent/audit"
 	"github.com/belfry-mq/belfry/agent/receiver"
 )
 
@@ -25,10 +26,30 @@ type Certificate struct {
 	Expires   time.Time `json:"expires"`
 }
 
+// EventQuery asks a node for events of its audit log.
+type EventQuery struct {
+	Filter audit.Filter
+	Latest int // so many are returned; the others are only counted
+}
+
+// FoundEvents is the answer to an EventQuery.
+type FoundEvents struct {
+	Total  int
+	Events []audit.Event // the latest first
+}
+
+// In returns the answer of a log.
+func (q EventQuery) In(log *audit.Log) (FoundEvents, error) {
+	all, err := log.Query(q.Filter)
+	return FoundEvents{len(all), all[:min(len(all), max(q.Latest, 0))]}, err
+}
+
 // Nodes are those of the cluster.
 type Nodes interface {
 	// Ask returns what each node says, this one first, and why others do not.
 	Ask(ctx context.Context) (all []Node, missing []string)
+	// OtherEvents returns what the other nodes find in their audit logs before ctx ends, and why some do not answer.
+	OtherEvents(ctx context.Context, q EventQuery) (all []FoundEvents, missing []string)
 	// TestReceiver sends a test alarm by the queue of this name, or by all if it is empty: from this node, or from every one. A
 	// node that does not answer is a failed trial.
 	TestReceiver(ctx context.Context, queue string, everyNode bool) []receiver.Trial

@@ -22,6 +22,8 @@ type fewNodes struct {
 func (f fewNodes) Ask(context.Context) ([]Node, []string) {
 	return f.all, []string{"node 3: no answer"}
 }
+func (fewNodes) OtherEvents(context.Context, EventQuery) ([]FoundEvents, []string) { return nil, nil }
+
 func (f fewNodes) Authorities() ([]byte, error) { return f.authorities, nil }
 func (f fewNodes) TestReceiver(_ context.Context, queue string, everyNode bool) []receiver.Trial {
 	if everyNode {

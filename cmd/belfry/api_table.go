@@ -37,7 +37,7 @@ func (c *client) showAnswer(cmd *cobra.Command, raw json.RawMessage, t apiTable)
 	if v.body = raw; t.rows == "" && c.people() {
 		v = transposed(v)
 	}
-	warnMissing(cmd, answer, t.warnings)
+	warnMissing(cmd, listAt(answer, t.warnings))
 	return c.show(cmd.OutOrStdout(), v)
 }
 
@@ -70,8 +70,8 @@ func transposed(v view) view {
 	return t
 }
 
-func warnMissing(cmd *cobra.Command, answer any, path string) {
-	for _, what := range listAt(answer, path) {
+func warnMissing(cmd *cobra.Command, missing []any) {
+	for _, what := range missing {
 		complain(cmd.ErrOrStderr(), fmt.Errorf("warning: the answer is incomplete: %s", textOf(what)))
 	}
 }

@@ -61,7 +61,7 @@ func auditList(c *client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "list", Short: "List who changed what, the latest first", Args: noArgs,
 		Long: "List who changed what, the latest first: in the console and its API, by commands, and by Kafka's admin APIs; refused attempts, too.\n\n" + auditHelp +
-			"\n\nWhere --console, --instance, the environment or the context names a console, that is asked instead.",
+			"\n\nWhere --console, --instance, the environment or the context names a console, that is asked instead, for the events of all nodes.",
 		Example: "  belfry audit list\n  belfry audit list --resource topic --resource-id orders --since 24h\n" +
 			"  belfry audit list --level warning --limit 10000 -o csv",
 	}

@@ -34,8 +34,9 @@ func (q *apiQuery) filterEvents(f audit.Filter) {
 }
 
 type eventPage struct {
-	Total  int
-	Events []audit.Event
+	Total   int
+	Events  []audit.Event
+	Missing []any
 }
 
 // events reads the audit log of a console, page by page.
@@ -53,6 +54,7 @@ func (t *apiTarget) events(cmd *cobra.Command, f audit.Filter) (all []audit.Even
 		if err := q.get(eventsPath, &page); err != nil {
 			return nil, err
 		}
+		warnMissing(cmd, page.Missing)
 		for _, e := range page.Events {
 			if !seen[e.ID] {
 				all, seen[e.ID] = append(all, e), true
@@ -67,8 +69,8 @@ func (t *apiTarget) events(cmd *cobra.Command, f audit.Filter) (all []audit.Even
 
 func auditExport(c *client) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "export", Short: "Write the events of a running node as a file for spreadsheets", Args: noArgs,
-		Long:    fmt.Sprintf("Write the events of a running node as a file for spreadsheets: the latest %d as CSV, or %d as XLSX.", mostListed, mostWorkbook),
+		Use: "export", Short: "Write the events of all nodes as a file for spreadsheets", Args: noArgs,
+		Long:    fmt.Sprintf("Write the events of all nodes as a file for spreadsheets: the latest %d as CSV, or %d as XLSX.", mostListed, mostWorkbook),
 		Example: "  belfry audit export --since 7d --file audit.xlsx\n  belfry audit export --level warning > warnings.csv",
 	}
 	q := newQuery(cmd, newAPITarget(c, cmd).ask)
@@ -86,6 +88,7 @@ func auditExport(c *client) *cobra.Command {
 		if err := save(cmd, args); err != nil {
 			return err
 		}
+		warnMissing(cmd, page.Missing)
 		most := mostListed
 		if q.values.Get("format") == "xlsx" {
 			most = mostWorkbook

@@ -128,11 +128,11 @@ func TestConsoleAsksAllNodes(t *testing.T) {
 		}
 		c = signIn(t, at, filepath.Join(n.Dir, "data", "agent", "console", "ca.pem"), `{"user_name": "admin", "user_passwd": "Wonder-land7"}`)
 	}
-	missing := func() (answer struct {
+	list := func(path string) (answer struct {
 		Total   int
 		Missing []string
 	}) {
-		r, err := c.Get("https://" + at + "/v2/-/instances/default/receivers")
+		r, err := c.Get("https://" + at + "/v2/-/instances/default/" + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,7 +142,7 @@ func TestConsoleAsksAllNodes(t *testing.T) {
 		}
 		return answer
 	}
-	brokertest.Eventually(t, "all nodes answer", func() bool { a := missing(); return a.Total == 1 && len(a.Missing) == 0 })
+	brokertest.Eventually(t, "all nodes answer", func() bool { a := list("receivers"); return a.Total == 1 && len(a.Missing) == 0 })
 	test := func() (nodes []string, unasked int) {
 		r, err := c.Post("https://"+at+"/v2/-/instances/default/receivers/test", "application/json", strings.NewReader(`{"name": "", "every_node": true}`))
 		if err != nil {
@@ -164,11 +164,19 @@ func TestConsoleAsksAllNodes(t *testing.T) {
 	if nodes, unasked := test(); len(nodes) != 3 || unasked != 0 {
 		t.Errorf("a test notification went out from the nodes %v; %d could not be asked", nodes, unasked)
 	}
+	for _, n := range all {
+		says(t, "silence add broker_disk_usage --for 1h --comment test --agent "+n.Metrics, exitOK, "")
+	}
+	const silences = "audit-events?name=createSilence"
+	brokertest.Eventually(t, "the audit log has the events of all nodes", func() bool { return list(silences).Total == 3 })
 	others[0].Kill()
+	if got := list(silences); got.Total != 2 || len(got.Missing) != 1 {
+		t.Errorf("without one node the audit log is %+v", got)
+	}
 	if nodes, unasked := test(); len(nodes) != 3 || unasked != 1 {
 		t.Errorf("without one node the test names the nodes %v; %d could not be asked", nodes, unasked)
 	}
-	if got := missing().Missing; len(got) != 1 || !strings.HasPrefix(got[0], "node ") {
+	if got := list("receivers").Missing; len(got) != 1 || !strings.HasPrefix(got[0], "node ") {
 		t.Errorf("without one node, these are named: %q", got)
 	}
 }

@@ -44,7 +44,7 @@ func diskUsage(c *client) *cobra.Command {
 			{"SIZE", "replica.size_bytes", asSize}, {"OF DISK", "replica.percentage", asPercent},
 		})
 		v.body = raw
-		warnMissing(cmd, answer, diskTable.warnings)
+		warnMissing(cmd, listAt(answer, diskTable.warnings))
 		return c.show(cmd.OutOrStdout(), v)
 	}
 	return cmd

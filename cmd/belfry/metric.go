@@ -114,7 +114,7 @@ func metricQuery(c *client) *cobra.Command {
 			return err
 		}
 		answer := parsed(raw)
-		warnMissing(cmd, answer, "warnings")
+		warnMissing(cmd, listAt(answer, "warnings"))
 		v := c.viewOf(pointsOf(answer), []apiColumn{{"TIME", "time", asTime}, {"VALUE", "value", nil}, {"SERIES", "series", nil}})
 		if v.body = raw; len(v.rows) == 0 && c.people() {
 			c.say(cmd.OutOrStdout(), "no values: `belfry metric list` has the names, and a new node has its first values after agent.period")

@@ -26,10 +26,12 @@ const (
 	nodeWait = 3 * time.Second
 	// trialPath is where another node has it send a test alarm.
 	trialPath = nodePath + "/notifications/test"
+	// nodeEventsPath is where another node searches its audit log.
+	nodeEventsPath = nodePath + "/audit-events"
 	// trialWait is longer than a node takes to hear of all its receivers.
 	trialWait = 50 * time.Second
-	// nodeBytes bounds an answer.
-	nodeBytes = 4 << 20
+	// nodeBytes bounds an answer. The largest are exports of the audit log.
+	nodeBytes = 32 << 20
 )
 
 // nodes tells the console about the nodes of the cluster.
@@ -65,26 +67,55 @@ func (n *node) forOthers(history http.Handler) http.Handler {
 	mux.HandleFunc("POST "+trialPath, func(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(n.common.notify.Test(r.Context(), r.URL.Query().Get("queue")))
 	})
+	mux.HandleFunc("GET "+nodeEventsPath, n.serveEvents)
 	return mux
+}
+
+func (n *node) serveEvents(w http.ResponseWriter, r *http.Request) {
+	var q console.EventQuery
+	if err := json.Unmarshal([]byte(r.FormValue("query")), &q); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	found, err := q.In(n.common.audit)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	_ = json.NewEncoder(w).Encode(found) // the other node went away
 }
 
 // Ask implements console.Nodes.
 func (a nodes) Ask(ctx context.Context) (all []console.Node, missing []string) {
-	all = []console.Node{a.own()}
-	if a.node == nil {
-		return all, nil
-	}
-	others := a.node.otherHistories()
-	if others.Nodes == nil {
-		return all, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, nodeWait)
 	defer cancel()
+	all, missing = askOthers[console.Node](ctx, a.node, nodePath)
+	return slices.Insert(all, 0, a.own()), missing
+}
+
+// OtherEvents implements console.Nodes.
+func (a nodes) OtherEvents(ctx context.Context, q console.EventQuery) (all []console.FoundEvents, missing []string) {
+	text, err := json.Marshal(q)
+	if err != nil { // a time beyond the year 9999
+		return nil, []string{"other nodes: " + err.Error()}
+	}
+	return askOthers[console.FoundEvents](ctx, a.node, nodeEventsPath+"?query="+url.QueryEscape(string(text)))
+}
+
+// askOthers returns the answers of all other nodes, and why some have none. An agent without a node has no others.
+func askOthers[T any](ctx context.Context, n *node, path string) (all []T, missing []string) {
+	if n == nil {
+		return nil, nil
+	}
+	others := n.otherHistories()
+	if others.Nodes == nil {
+		return nil, nil
+	}
 	ids := others.Nodes()
-	found, errs := make([]console.Node, len(ids)), make([]error, len(ids))
+	found, errs := make([]T, len(ids)), make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
-		wg.Go(func() { errs[i] = askNode(ctx, others.Client, http.MethodGet, id, nodePath, &found[i]) })
+		wg.Go(func() { errs[i] = askNode(ctx, others.Client, http.MethodGet, id, path, &found[i]) })
 	}
 	wg.Wait()
 	for i, err := range errs {
