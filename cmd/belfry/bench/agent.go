@@ -52,6 +52,7 @@ func (r *run) agent(ctx context.Context) error {
 				column = limitColumn
 			}
 			r.res.note(idAgentRate, column, a.Rate())
+			r.res.note(idAgentMemory, column, l.Memory("VmRSS"))
 			return err
 		})
 	})

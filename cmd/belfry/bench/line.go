@@ -84,6 +84,7 @@ const (
 	idMemoryMany    = "memory.partitions"
 	idMemoryConns   = "memory.connections"
 	idRestart       = "restart"
+	idAgentMemory   = "agent.memory"
 	idAgentRate     = "agent.rate"
 	idSample        = "agent.sample"
 	idSampleOne     = "agent.sample.kafka_exporter"
@@ -143,6 +144,7 @@ func lines(o Options) []Line {
 	}
 	all = append(all,
 		Line{ID: idAgentRate, Section: sectionAgent, Name: fmt.Sprintf("produce with the agent on, %d partitions, %d groups", o.AgentTopics*agentPartitions, o.AgentTopics), Unit: mbs, Limit: "agent off", LimitGoal: 0.98},
+		Line{ID: idAgentMemory, Section: sectionAgent, Name: "memory after that, with the agent on", Unit: mib, Lower: true, Limit: "agent off"},
 		Line{ID: idSample, Section: sectionAgent, Name: "CPU of the node's own sample, once a period", Unit: ms, Lower: true},
 		Line{ID: idScrapeOne, Section: sectionAgent, Name: "CPU of one scrape: the node's, an exporter's with the broker's", Unit: ms, Lower: true, Against: kafkaExporter, Goal: 1.0 / 5},
 		Line{ID: idScrapeTwo, Section: sectionAgent, Name: "CPU of one scrape: the node's, an exporter's with the broker's", Unit: ms, Lower: true, Against: kminion, Goal: 1.0 / 5},

@@ -24,7 +24,7 @@ func securityLines(o Options) []Line {
 		{ID: idTLSFetch, Section: sectionSecurity, Name: "consume by TLS, answers thrown away unread", Unit: mbs, Goal: 1.5},
 		{ID: idTLSAnswer, Section: sectionSecurity, Name: fmt.Sprintf("answer time by TLS at %d msg/s, p99", o.Rate), Unit: ms, Lower: true, Goal: 1.0 / 3},
 		{ID: idTLSHandshakes, Section: sectionSecurity, Name: "TLS handshakes", Unit: "1/s", Goal: 2},
-		{ID: idTLSMemory, Section: sectionSecurity, Name: fmt.Sprintf("memory, %d idle connections by TLS, logged in", o.IdleConnections), Unit: mib, Lower: true, Goal: 1.0 / 8},
+		{ID: idTLSMemory, Section: sectionSecurity, Name: fmt.Sprintf("memory, %d idle connections by TLS, logged in", o.IdleConnections), Unit: mib, Lower: true, Goal: 1.0 / 8, Limit: "without them"},
 		{
 			ID: idRules, Section: sectionSecurity, Unit: "msg/s", Limit: "without them", LimitGoal: 0.97,
 			Name: fmt.Sprintf("produce by TLS, each message waits for its answer, with %d access rules and %d quotas", manyRules, manyQuotas),
@@ -110,6 +110,9 @@ func (r *run) tlsMemory(ctx context.Context, s peer.Spec, id *peer.Identity) err
 	defer l.Stop()
 	if err := r.logIn(ctx, l, id); err != nil {
 		return fmt.Errorf("%s: %w\n%s", l.name, err, l.Said())
+	}
+	if l.name == peer.Belfry {
+		r.res.note(idTLSMemory, limitColumn, l.Memory("VmRSS"))
 	}
 	done, err := l.Idle(ctx, r.o.IdleConnections, peer.Hello)
 	if err != nil {
