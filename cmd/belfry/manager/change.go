@@ -215,6 +215,9 @@ func (m *Manager) roll(ctx context.Context, one *instance, l *local.Cluster, r c
 	if r.Offline {
 		options.Accept = []outage.Kind{outage.Offline}
 	}
+	if local.Voters(one.Brokers) == 1 { // no wait makes the only voter safe to stop
+		options.Accept = append(options.Accept, outage.Quorum)
+	}
 	_, err = roll.Run(ctx, options)
 	return errors.Join(err, m.learn(ctx, one, l))
 }
