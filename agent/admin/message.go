@@ -125,6 +125,9 @@ func (c *Client) Messages(ctx context.Context, q MessageQuery) (*Found, error) {
 	found.Complete = found.Complete && len(found.Missing) == 0
 	slices.SortFunc(found.Messages, func(a, b Message) int {
 		order := cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+		if len(scans) == 1 { // producers choose the times, which need not rise with the offsets
+			order = cmp.Compare(a.Offset, b.Offset)
+		}
 		if q.Newest {
 			return -order
 		}
