@@ -2,10 +2,12 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/belfry-mq/belfry/agent/admin"
 	"github.com/belfry-mq/belfry/agent/metric"
@@ -100,6 +102,7 @@ func (s *Server) diskUsage(c *call, in *diskIn) (*diskList, error) {
 		return nil, outOfRange("top", int64(in.Top), 1, mostPage)
 	}
 	disks, silent, err := s.disks(c)
+	s.applyCapacities(c, disks)
 	list := &diskList{Brokers: []diskUse{}, Missing: silentBrokers(silent)}
 	for _, d := range disks {
 		use := usageOf(d)
@@ -108,6 +111,40 @@ func (s *Server) diskUsage(c *call, in *diskIn) (*diskList, error) {
 		list.Brokers = append(list.Brokers, use)
 	}
 	return list, err
+}
+
+// applyCapacities has each disk be as large as its broker's storage_capacity, where that is reached before the file system is full.
+// Why: alarms and the capacity guard go by it, and DescribeLogDirs tells only of the file system.
+func (s *Server) applyCapacities(ctx context.Context, disks []admin.BrokerDisk) {
+	ctx, cancel := context.WithTimeout(ctx, listLimit)
+	defer cancel()
+	var asked sync.WaitGroup
+	for i := range disks {
+		asked.Go(func() {
+			d := &disks[i]
+			capacity := s.capacityOf(ctx, d.Broker)
+			free := capacity
+			for _, r := range d.Replicas {
+				free -= r.Bytes
+			}
+			if capacity > 0 && free <= d.Usable {
+				d.Total, d.Usable = capacity, max(0, free)
+			}
+		})
+	}
+	asked.Wait()
+}
+
+// capacityOf returns a broker's storage_capacity in bytes; 0 if it has none, or does not tell.
+func (s *Server) capacityOf(ctx context.Context, broker int32) int64 {
+	all, _ := s.admin.Settings(ctx, broker)
+	for _, one := range all {
+		if one.Name == "storage_capacity" {
+			bytes, _ := sizeOf(one.Name, strings.Replace(strings.ToUpper(one.Value), "IB", "B", 1)) // the broker has checked it; GiB is GB there
+			return bytes
+		}
+	}
+	return 0
 }
 
 func usageOf(d admin.BrokerDisk) diskUse {
