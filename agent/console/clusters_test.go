@@ -267,3 +267,20 @@ func TestNodeCreatesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestInstancesArePagedSortedAndSearched(t *testing.T) {
+	a, _ := startManager(t)
+	for query, want := range map[string]string{
+		"": "2 pay shop", "sort=-name": "2 shop pay", "limit=1&offset=1": "2 shop", "search=S1": "1 shop", "search=pay&status=CREATEFAILED": "0",
+	} {
+		var list instanceList
+		a.get("/v2/p/instances?"+query, &list)
+		got := fmt.Sprint(list.Number)
+		for _, one := range list.Instances {
+			got += " " + one.Name
+		}
+		if got != want {
+			t.Errorf("%s: %s, want %s", query, got, want)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/belfry-mq/belfry/agent/alarm"
 	"github.com/belfry-mq/belfry/agent/audit"
 	"github.com/belfry-mq/belfry/agent/receiver"
 )
@@ -13,6 +14,7 @@ type Node struct {
 	ID           string // empty: an agent that is beside no broker
 	Certificates []Certificate
 	Receivers    []receiver.Status
+	Alarms       []alarm.Alarm // see NodeAlarms
 }
 
 // Certificate is one that a node uses.

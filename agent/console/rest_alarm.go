@@ -60,8 +60,9 @@ func alarmOf(a alarm.Alarm) alarmBody {
 }
 
 type alarmList struct {
-	Total  int         `json:"total"`
-	Alarms []alarmBody `json:"alarms"`
+	Total   int         `json:"total"`
+	Alarms  []alarmBody `json:"alarms"`
+	Missing []string    `json:"missing,omitempty" doc:"nodes that did not answer; the alarms about their machines are missing"`
 }
 
 type alarmsIn struct {
@@ -70,18 +71,16 @@ type alarmsIn struct {
 	Severity string `query:"severity" doc:"critical, major, minor or info"`
 }
 
-func (s *Server) alarms(_ *call, in *alarmsIn) (*alarmList, error) {
+func (s *Server) alarms(c *call, in *alarmsIn) (*alarmList, error) {
 	state := cmp.Or(in.State, "firing")
 	if err := oneOf("state", state, "firing", "ended", "all"); err != nil {
 		return nil, err
 	}
-	var found []alarm.Alarm
-	if state != "ended" {
-		found = slices.Concat(s.o.Alarms.Firing(), s.o.Alarms.Elsewhere())
-	}
-	if state != "firing" {
-		ended := slices.Clone(s.o.Alarms.Ended())
-		slices.Reverse(ended) // the last one first
+	found, ended, missing := s.clusterAlarms(c)
+	switch state {
+	case "ended":
+		found = ended
+	case "all":
 		found = append(found, ended...)
 	}
 	all := []alarmBody{}
@@ -96,7 +95,33 @@ func (s *Server) alarms(_ *call, in *alarmsIn) (*alarmList, error) {
 		"severity": func(a, b alarmBody) int { return cmp.Compare(rank(a), rank(b)) },
 		"fired":    func(a, b alarmBody) int { return a.Fired.Compare(b.Fired) },
 	})
-	return &alarmList{total, shown}, err
+	return &alarmList{total, shown, missing}, err
+}
+
+// NodeAlarms returns the alarms that only this node evaluates, such as those about its disk: first those that fire, then the last ones
+// that have ended.
+func NodeAlarms(of Alarms) []alarm.Alarm {
+	ended := slices.Clone(of.Ended())
+	slices.Reverse(ended)
+	all := slices.DeleteFunc(slices.Concat(of.Firing(), ended), func(a alarm.Alarm) bool { return a.Wide })
+	return all[:min(len(all), mostPage)]
+}
+
+// clusterAlarms returns the alarms of all nodes, of the ended ones the last first, and the nodes that do not answer.
+func (s *Server) clusterAlarms(ctx context.Context) (firing, ended []alarm.Alarm, missing []string) {
+	firing, ended = slices.Concat(s.o.Alarms.Firing(), s.o.Alarms.Elsewhere()), slices.Clone(s.o.Alarms.Ended())
+	nodes, missing := s.o.Nodes.Ask(ctx)
+	for _, other := range nodes[min(1, len(nodes)):] {
+		for _, a := range other.Alarms {
+			if a.IsFiring {
+				firing = append(firing, a)
+			} else {
+				ended = append(ended, a)
+			}
+		}
+	}
+	slices.SortStableFunc(ended, func(a, b alarm.Alarm) int { return b.Ended.Compare(a.Ended) })
+	return firing, ended, missing
 }
 
 // The fields of silences are those of Alertmanager's API v2, which answers them.
@@ -129,7 +154,7 @@ type silenceList struct {
 
 type silencesIn struct {
 	page
-	State string `query:"state" doc:"pending, active or expired"`
+	State string `query:"state" doc:"pending, active or expired; commas separate several"`
 }
 
 func (s *Server) silences(c *call, in *silencesIn) (*silenceList, error) {
@@ -137,7 +162,9 @@ func (s *Server) silences(c *call, in *silencesIn) (*silenceList, error) {
 	if err := s.notify(c, http.MethodGet, "/api/v2/silences", nil, &all); err != nil {
 		return nil, err
 	}
-	all = slices.DeleteFunc(all, func(b silenceBody) bool { return in.State != "" && b.Status != nil && b.Status.State != in.State })
+	all = slices.DeleteFunc(all, func(b silenceBody) bool {
+		return in.State != "" && b.Status != nil && !slices.Contains(strings.Split(in.State, ","), b.Status.State)
+	})
 	shown, total, err := paged(&in.page, all, func(b silenceBody) string { return b.Comment }, order[silenceBody]{
 		"endsAt": func(a, b silenceBody) int { return a.Ends.Compare(b.Ends) },
 	})

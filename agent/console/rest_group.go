@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/belfry-mq/belfry/agent/admin"
 )
 
@@ -46,6 +48,7 @@ type groupsIn struct {
 	page
 	Group string `query:"group" doc:"the same as search"`
 	State string `query:"state"`
+	Topic string `query:"topic" doc:"only groups that read this topic, with their lag in it"`
 }
 
 func (s *Server) groups(c *call, in *groupsIn) (*groupList, error) {
@@ -54,6 +57,9 @@ func (s *Server) groups(c *call, in *groupsIn) (*groupList, error) {
 	list := s.admin.GroupList
 	if byLag { // then all have to be measured, otherwise those that are shown
 		list = s.admin.GroupLags
+	}
+	if in.Topic != "" {
+		list = func(ctx context.Context) ([]admin.Group, []int32, error) { return s.groupsOfTopic(ctx, in.Topic) }
 	}
 	found, silent, err := inTime(c, list)
 	if err != nil {
@@ -71,10 +77,46 @@ func (s *Server) groups(c *call, in *groupsIn) (*groupList, error) {
 		"lag":      func(a, b groupBody) int { return cmp.Compare(a.Lag, b.Lag) },
 	})
 	answer := &groupList{total, shown, silentBrokers(silent)}
-	if err != nil || byLag || len(shown) == 0 {
+	if err != nil || byLag || in.Topic != "" || len(shown) == 0 {
 		return answer, err
 	}
 	return answer, s.measure(c, shown)
+}
+
+// groupsOfTopic returns the groups that read a topic, each with its lag in that topic, and the brokers that did not answer.
+func (s *Server) groupsOfTopic(ctx context.Context, topic string) (found []admin.Group, silent []int32, err error) {
+	var readers []admin.Reader
+	// Why at the same time: each waits for a broker that is frozen.
+	var both errgroup.Group
+	both.Go(func() (err error) { readers, _, err = s.admin.Readers(ctx, topic); return err })
+	both.Go(func() (err error) { found, silent, err = s.admin.GroupLags(ctx); return err })
+	if err := both.Wait(); err != nil {
+		return nil, nil, err
+	}
+	reads := make(map[string]bool, len(readers))
+	for _, r := range readers {
+		reads[r.Group] = true
+	}
+	found = slices.DeleteFunc(found, func(g admin.Group) bool { return !reads[g.Name] })
+	for i := range found {
+		found[i].Lag = lagInTopic(found[i].Progress, topic)
+	}
+	return found, silent, nil
+}
+
+// lagInTopic returns -1 if the lag of a partition is not known, or nothing is committed in the topic.
+func lagInTopic(all []admin.Progress, topic string) int64 {
+	sum := int64(-1)
+	for _, p := range all {
+		if p.Topic != topic {
+			continue
+		}
+		if p.Lag < 0 {
+			return -1
+		}
+		sum = max(sum, 0) + p.Lag
+	}
+	return sum
 }
 
 // measure fills in the lag of groups.

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -106,7 +107,7 @@ const gigabyte = 1 << 30
 
 type instanceList struct {
 	Instances []instanceBody `json:"instances"`
-	Number    int            `json:"instance_num"`
+	Number    int            `json:"instance_num" doc:"how many match, on all pages"`
 }
 
 type instancesIn struct {
@@ -117,17 +118,38 @@ type instancesIn struct {
 
 	Address string `query:"address" doc:"part of the address of a broker"`
 	Tag     string `query:"tag" doc:"KEY or KEY=VALUE"`
+
+	Limit  int    `query:"limit" doc:"at most so many; default and at most 1000"`
+	Offset int    `query:"offset" doc:"how many to skip"`
+	Search string `query:"search" doc:"part of the name, the ID or the address of a broker, upper and lower case alike"`
+	Sort   string `query:"sort" doc:"field to sort by; with - before it descending"`
 }
 
 func (s *Server) instances(c *call, in *instancesIn) (*instanceList, error) {
-	list := &instanceList{Instances: []instanceBody{}}
+	var all []instanceBody
 	for _, one := range s.visible(c) {
 		if in.matches(one) {
-			list.Instances = append(list.Instances, *one)
+			all = append(all, *one)
 		}
 	}
-	list.Number = len(list.Instances)
-	return list, nil
+	wanted := page{Limit: cmp.Or(in.Limit, mostPage), Offset: in.Offset, Search: in.Search, Sort: in.Sort}
+	shown, total, err := paged(&wanted, all, func(b instanceBody) string { return b.Name + " " + b.ID + " " + b.addresses() }, order[instanceBody]{
+		"name":               func(a, b instanceBody) int { return strings.Compare(a.Name, b.Name) },
+		"status":             func(a, b instanceBody) int { return strings.Compare(a.Status, b.Status) },
+		"broker_num":         func(a, b instanceBody) int { return cmp.Compare(a.Brokers, b.Brokers) },
+		"specification":      func(a, b instanceBody) int { return strings.Compare(a.Flavor, b.Flavor) },
+		"used_storage_bytes": func(a, b instanceBody) int { return cmp.Compare(a.UsedBytes, b.UsedBytes) },
+	})
+	return &instanceList{shown, total}, err
+}
+
+// addresses returns those of all brokers, separated by spaces.
+func (b *instanceBody) addresses() string {
+	var all []string
+	for _, l := range b.Listeners {
+		all = append(append(all, l.Address), l.Bootstrap...)
+	}
+	return strings.Join(all, " ")
 }
 
 func (in *instancesIn) matches(one *instanceBody) bool {
@@ -137,7 +159,7 @@ func (in *instancesIn) matches(one *instanceBody) bool {
 		return false
 	case in.Exact && in.Name != "" && in.Name != one.Name, !strings.Contains(one.Name, in.Name):
 		return false
-	case in.Address != "" && !slices.ContainsFunc(one.Listeners, func(l Listener) bool { return strings.Contains(l.Address, in.Address) }):
+	case !strings.Contains(one.addresses(), in.Address):
 		return false
 	}
 	return in.Tag == "" || slices.ContainsFunc(one.Tags, func(t tag) bool { return t.Key == key && (!valued || t.Value == value) })
@@ -284,6 +306,9 @@ func (s *Server) brokers(c *call, _ *nothing) (*clusterAnswer, error) {
 	all.Go(func() (err error) { standing, err = admin.Standing(c, reach); return err })
 	all.Go(func() (err error) { groups, silent, err = s.groupList(c); return err })
 	if err := all.Wait(); err != nil {
+		if explain(err).status == http.StatusInternalServerError { // such as a connection that a stopping broker has closed
+			return nil, problemOf(noAnswer, "%v", err)
+		}
 		return nil, err
 	}
 	for _, name := range silentBrokers(silent) {

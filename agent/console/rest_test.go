@@ -62,7 +62,13 @@ func TestTopicsByAPI(t *testing.T) {
 	if a.get("/v1/p/instances/default/topics/orders/accesspolicy", &access); !access.Open || len(access.Policies) != 0 || !strings.Contains(access.Reason, "security=on") {
 		t.Errorf("without access rules orders may be used by %+v", access)
 	}
-	a.same("topics/orders/partitions?limit=1&offset=2", `{"total": 3, "partitions": [{"partition": 2, "start_offset": 0, "last_offset": 4, "message_count": 4}]}`)
+	for _, query := range []string{"offset=2", "sort=-size", "sort=-message_count"} {
+		var part partitionList
+		a.get("topics/orders/partitions?limit=1&"+query, &part)
+		if p := part.Partitions; part.Total != 3 || len(p) != 1 || p[0].Number != 2 || p[0].Start != 0 || p[0].End != 4 || p[0].Messages != 4 || !p[0].Replicas[0].InSync {
+			t.Errorf("partitions with %s: %+v", query, part)
+		}
+	}
 	var deleted deletedTopics
 	a.do(http.MethodPost, "topics/delete", `{"topics": ["orders", "nothing"]}`, http.StatusOK, &deleted)
 	if !deleted.Topics[0].Done || deleted.Topics[1].Done || deleted.Topics[1].Why == "" {
@@ -120,11 +126,18 @@ func TestGroupsByAPI(t *testing.T) {
 	a.do(http.MethodPost, "management/groups/billing/reset-message-offset", `{"topic": "orders", "message_offset": 8}`, http.StatusOK, nil)
 	a.same("/v2/kafka/p/instances/default/groups/billing/topics", `{"total": 1, "topics": [{"topic": "orders", "partitions": 1, "lag": 2}]}`)
 	var list groupList
-	for _, query := range []string{"", "?sort=-lag", "?group=bill"} {
+	for _, query := range []string{"", "?sort=-lag", "?group=bill", "?topic=orders"} {
 		a.get("groups"+query, &list)
 		if list.Total != 1 || list.Groups[0].Lag != 2 || list.Groups[0].State != "Empty" {
 			t.Errorf("groups%s: %+v", query, list)
 		}
+	}
+	a.do(http.MethodPost, "topics", `{"id": "refunds", "partition": 1}`, http.StatusOK, nil)
+	a.produce("refunds", 0, 5)
+	a.same("groups?topic=refunds", `{"total": 0, "groups": [], "missing": []}`)
+	a.do(http.MethodPost, "management/groups/billing/reset-message-offset", `{"topic": "refunds", "to": "earliest"}`, http.StatusOK, nil)
+	if a.get("groups?topic=refunds", &list); list.Total != 1 || list.Groups[0].Lag != 5 {
+		t.Errorf("the groups of one topic have the lag of others, too: %+v", list)
 	}
 	a.do(http.MethodPost, "management/groups/billing/reset-message-offset", `{"topic": "orders"}`, http.StatusBadRequest, nil)
 	a.do(http.MethodDelete, "groups/billing", "", http.StatusNoContent, nil)
@@ -350,7 +363,7 @@ func TestOverviews(t *testing.T) {
 	if rules.Total < 10 || rules.Refused != "" {
 		t.Errorf("%d rules, refused %q", rules.Total, rules.Refused)
 	}
-	a.same("alarms", `{"total": 0, "alarms": []}`)
+	a.same("alarms", `{"total": 0, "alarms": [], "missing": ["node 3: no answer"]}`)
 	status, b := a.ask(http.MethodGet, "audit-events/export?name=Kafka_create_topic", "")
 	if lines := strings.Split(strings.TrimSpace(string(b)), "\n"); status != http.StatusOK || len(lines) != 2 || !strings.Contains(lines[1], "Kafka_create_topicSuccess,normal,topic,orders,admin,127.0.0.1") {
 		t.Errorf("the export is %d %s", status, b)
@@ -378,4 +391,15 @@ func TestReassignByAPI(t *testing.T) {
 		one, ok := a.o.Tasks.Find(begun.ID)
 		return ok && taskStates[one.State] == "SUCCESS"
 	})
+}
+
+func TestDiskUsageIsOfTheStorageCapacity(t *testing.T) {
+	a := startAPI(t, map[string]string{"storage_capacity": "64MB"})
+	a.do(http.MethodPost, "topics", `{"id": "orders", "partition": 1}`, http.StatusOK, nil)
+	a.produce("orders", 0, 3)
+	var list diskList
+	a.get("topics/diskusage", &list)
+	if d := list.Brokers[0]; d.SizeBytes != 64<<20 || d.UseBytes == 0 || d.FreeBytes != d.SizeBytes-d.UseBytes {
+		t.Errorf("the disk is %+v", d)
+	}
 }

@@ -423,10 +423,7 @@ func (s *Server) topic(c *call, in *topicIn) (*topicDetail, error) {
 	if err := all.Wait(); err != nil {
 		return nil, err
 	}
-	d := &topicDetail{Name: t.Name, Partitions: []partitionDetail{}, Groups: []string{}, Settings: []topicSetting{}}
-	for _, p := range t.Partitions {
-		d.Partitions = append(d.Partitions, detailOf(t.Name, p, disks))
-	}
+	d := &topicDetail{Name: t.Name, Partitions: detailsOf(t, disks), Groups: []string{}, Settings: []topicSetting{}}
 	for _, one := range t.Settings {
 		d.Settings = append(d.Settings, topicSetting(one))
 	}
@@ -436,31 +433,55 @@ func (s *Server) topic(c *call, in *topicIn) (*topicDetail, error) {
 	return d, nil
 }
 
-func detailOf(topic string, p admin.Partition, disks []admin.BrokerDisk) partitionDetail {
-	d := partitionDetail{Number: p.Number, Leader: p.Leader, End: p.End, HighMark: p.End, Start: p.Start, Replicas: []replicaBody{}}
-	for _, id := range p.Replicas {
-		r := replicaBody{Broker: id, Leader: id == p.Leader, InSync: slices.Contains(p.ISR, id), Size: -1, Lag: -1}
-		for _, disk := range disks {
-			if disk.Broker != id {
-				continue
-			}
-			for _, have := range disk.Replicas {
-				if have.Topic == topic && have.Partition == p.Number {
-					r.Size, r.Lag = have.Bytes, have.Lag
-				}
+// detailsOf returns the partitions of a topic, with what the brokers' disks tell of their replicas.
+func detailsOf(t *admin.Topic, disks []admin.BrokerDisk) []partitionDetail {
+	type place struct{ broker, partition int32 }
+	stored := map[place]replicaBody{}
+	for _, disk := range disks {
+		for _, have := range disk.Replicas {
+			if have.Topic == t.Name {
+				stored[place{disk.Broker, have.Partition}] = replicaBody{Size: have.Bytes, Lag: have.Lag}
 			}
 		}
-		d.Size = max(d.Size, r.Size)
-		d.Replicas = append(d.Replicas, r)
 	}
-	return d
+	all := make([]partitionDetail, len(t.Partitions))
+	for i, p := range t.Partitions {
+		d := partitionDetail{Number: p.Number, Leader: p.Leader, End: p.End, HighMark: p.End, Start: p.Start, Replicas: []replicaBody{}}
+		for _, id := range p.Replicas {
+			r, ok := stored[place{id, p.Number}]
+			if !ok {
+				r = replicaBody{Size: -1, Lag: -1}
+			}
+			r.Broker, r.Leader, r.InSync = id, id == p.Leader, slices.Contains(p.ISR, id)
+			d.Size = max(d.Size, r.Size)
+			d.Replicas = append(d.Replicas, r)
+		}
+		all[i] = d
+	}
+	return all
 }
 
 type partitionBody struct {
-	Number   int32 `json:"partition"`
-	Start    int64 `json:"start_offset"`
-	End      int64 `json:"last_offset"`
-	Messages int64 `json:"message_count" doc:"offsets, which are at least as many as messages"`
+	Number   int32         `json:"partition"`
+	Start    int64         `json:"start_offset"`
+	End      int64         `json:"last_offset"`
+	Messages int64         `json:"message_count" doc:"offsets, which are at least as many as messages"`
+	Leader   int32         `json:"leader" doc:"-1: none"`
+	Size     int64         `json:"size" doc:"bytes of the largest replica"`
+	Replicas []replicaBody `json:"replicas" doc:"the preferred leader first"`
+}
+
+// health ranks a partition, the worst first: no leader, a replica out of sync, another leader than the preferred one, nothing wrong.
+func (p partitionBody) health() int {
+	switch {
+	case p.Leader < 0:
+		return 0
+	case slices.ContainsFunc(p.Replicas, func(r replicaBody) bool { return !r.InSync }):
+		return 1
+	case len(p.Replicas) > 0 && !p.Replicas[0].Leader:
+		return 2
+	}
+	return 3
 }
 
 type partitionList struct {
@@ -474,17 +495,28 @@ type partitionsIn struct {
 }
 
 func (s *Server) partitions(c *call, in *partitionsIn) (*partitionList, error) {
-	t, err := s.shownTopic(c, in.Name)
-	if err != nil {
+	var t *admin.Topic
+	var disks []admin.BrokerDisk
+	var both errgroup.Group
+	both.Go(func() (err error) { t, err = s.shownTopic(c, in.Name); return err })
+	both.Go(func() error { disks, _, _ = s.disks(c); return nil }) // the offsets are of use without the sizes
+	if err := both.Wait(); err != nil {
 		return nil, err
 	}
 	all := make([]partitionBody, len(t.Partitions))
-	for i, p := range t.Partitions {
-		all[i] = partitionBody{p.Number, p.Start, p.End, max(0, p.End-max(0, p.Start))}
+	for i, p := range detailsOf(t, disks) {
+		all[i] = partitionBody{p.Number, p.Start, p.End, max(0, p.End-max(0, p.Start)), p.Leader, p.Size, p.Replicas}
 	}
 	shown, total, err := paged(&in.page, all, func(p partitionBody) string { return strconv.Itoa(int(p.Number)) }, order[partitionBody]{
 		"partition":     func(a, b partitionBody) int { return cmp.Compare(a.Number, b.Number) },
 		"message_count": func(a, b partitionBody) int { return cmp.Compare(a.Messages, b.Messages) },
+		"leader": func(a, b partitionBody) int {
+			return cmp.Or(cmp.Compare(a.Leader, b.Leader), cmp.Compare(a.Number, b.Number))
+		},
+		"size": func(a, b partitionBody) int { return cmp.Compare(a.Size, b.Size) },
+		"state": func(a, b partitionBody) int {
+			return cmp.Or(cmp.Compare(a.health(), b.health()), cmp.Compare(a.Number, b.Number))
+		},
 	})
 	return &partitionList{total, shown}, err
 }
