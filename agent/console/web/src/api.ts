@@ -8,6 +8,7 @@ import type * as T from './types.ts'
 export const base = `/v2/default/instances/${instanceId}`
 
 const engine = `/v2/kafka/default/instances/${instanceId}`
+const kafka = `/v2/default/kafka/instances/${instanceId}`
 const tagged = `/v2/default/kafka/${instanceId}/tags`
 
 /** What part of a list is shown. */
@@ -21,11 +22,15 @@ export interface View {
 type Signal = AbortSignal | undefined
 
 /** Reads part of a list. */
-async function list<Row>(url: string, field: string, view: View, more: Query = {}, signal?: Signal): Promise<T.Page<Row>> {
+export async function list<Row>(url: string, field: string, view: View, more: Query = {}, signal?: Signal): Promise<T.Page<Row>> {
   const { limit, offset, search, sort } = view
   const answer = await get<Record<string, unknown>>(url, { limit, offset, search, sort, ...more }, signal)
   const rows = (answer[field] ?? []) as Row[]
-  return { total: Number(answer.total ?? answer.task_count ?? answer.count ?? rows.length), rows, missing: answer.missing as string[] }
+  return {
+    total: Number(answer.total ?? answer.task_count ?? answer.count ?? answer.instance_num ?? rows.length),
+    rows,
+    missing: answer.missing as string[],
+  }
 }
 
 // Sign-in
@@ -54,6 +59,8 @@ export const topics = (v: View, internal = false, s?: Signal) =>
   list<T.Topic>(base + '/topics', 'topics', v, internal ? { internal } : {}, s)
 export const topicRoom = (s?: Signal) => get<T.Topics>(base + '/topics', { limit: 1 }, s)
 export const topic = (name: string, s?: Signal) => get<T.TopicDetail>(base + path`/management/topics/${name}`, {}, s)
+export const partitions = (name: string, v: View, s?: Signal) =>
+  list<T.PartitionRow>(kafka + path`/topics/${name}/partitions`, 'partitions', v, {}, s)
 export const createTopic = (t: NewTopic) => post<void>(base + '/topics', t)
 export const changeTopic = (t: TopicChange) => put<void>(base + '/topics', { topics: [t] })
 
@@ -100,11 +107,10 @@ export const changeAccess = (name: string, policies: T.Policy[]) =>
 
 // Groups
 
-export const groups = (v: View, s?: Signal) => list<T.Group>(base + '/groups', 'groups', v, {}, s)
+export const groups = (v: View, topic: string | undefined, s?: Signal) => list<T.Group>(base + '/groups', 'groups', v, { topic }, s)
 export const group = (name: string, s?: Signal) =>
   get<{ group: T.GroupDetail }>(base + path`/management/groups/${name}`, {}, s).then((a) => a.group)
-export const groupTopics = (name: string, s?: Signal) =>
-  list<{ topic: string; partitions: number; lag: Int }>(engine + path`/groups/${name}/topics`, 'topics', { limit: 1000, offset: 0 }, {}, s)
+export const members = (name: string, v: View, s?: Signal) => list<T.Member>(engine + path`/groups/${name}/members`, 'members', v, {}, s)
 export const progress = (name: string, v: View, topic: string | undefined, only_lag: boolean, s?: Signal) =>
   list<T.Progress>(engine + path`/groups/${name}/message-offset`, 'group_message_offsets', v, { topic, only_lag: only_lag || undefined }, s)
 export const deleteGroup = (name: string) => remove<void>(base + path`/groups/${name}`)
@@ -159,7 +165,7 @@ export interface DeletedBefore {
 
 /** Deletes the messages before an offset or a time; a dry run only says which, and who has not read them. */
 export const deleteMessages = (topic: string, partitions: DeletedBefore[], dry_run: boolean) =>
-  post<T.DeletedMessages>(`/v2/default/kafka/instances/${instanceId}` + path`/topics/${topic}/messages/delete`, { partitions, dry_run })
+  post<T.DeletedMessages>(kafka + path`/topics/${topic}/messages/delete`, { partitions, dry_run })
 
 // Users of the cluster, and of the console
 
@@ -238,11 +244,11 @@ export const certificates = async ({ limit, offset, search, sort }: View, s?: Si
 }
 export const authorityLink = (format: 'pem' | 'jks') => base + '/certificates/authority?format=' + format
 export const sampleCode = (about: Query, s?: Signal) => get<T.Samples>(base + '/sample-code', about, s)
-export const silences = (s?: Signal) => get<{ silences: T.Silence[] }>(base + '/silences', {}, s).then((a) => a.silences ?? [])
+export const silences = (v: View, s?: Signal) => list<T.Silence>(base + '/silences', 'silences', v, { state: 'active,pending' }, s)
 export const silence = (x: Pick<T.Silence, 'matchers' | 'comment' | 'startsAt' | 'endsAt'>) => post<void>(base + '/silences', x)
 export const endSilence = (id: string) => remove<void>(base + path`/silences/${id}`)
 export const audit = (v: View, more: Query, s?: Signal) => list<T.AuditEvent>(base + '/audit-events', 'events', v, more, s)
-export const auditFile = (more: Query) => base + '/audit-events/export' + search({ ...more, format: 'csv' })
+export const auditFile = (more: Query, format: 'csv' | 'xlsx') => base + '/audit-events/export' + search({ ...more, format })
 
 // Balance
 
@@ -253,13 +259,19 @@ export interface Moves {
   moves: { topic: string; partition: number; from: number[]; to: number[]; bytes: Int }[]
 }
 
-/** Spreads topics over brokers; a dry run only says what would move. The limit is in MB a second, −1 for none. */
-export const reassign = (names: string[], brokers: number[], throttle: number, dry_run: boolean) =>
-  post<Moves>(`/v2/default/kafka/instances/${instanceId}/reassign`, {
-    reassignments: names.map((topic) => ({ topic, brokers })),
-    throttle,
-    dry_run,
-  })
+export interface Spread {
+  brokers: number[]
+  replication_factor: number | undefined // none: as many replicas as there are
+  throttle: number // MB a second; −1: no limit
+}
+
+/** Spreads topics over brokers; a dry run only says what would move. */
+export const reassign = (names: string[], { throttle, ...to }: Spread, dry_run: boolean) =>
+  post<Moves>(kafka + '/reassign', { reassignments: names.map((topic) => ({ topic, ...to })), throttle, dry_run })
+
+/** Moves one partition to these brokers, the preferred leader first. */
+export const assign = (topic: string, partition: number, partition_brokers: number[]) =>
+  post<Moves>(kafka + '/reassign', { reassignments: [{ topic, assignment: [{ partition, partition_brokers }] }] })
 
 // What programs of the user sign in with
 

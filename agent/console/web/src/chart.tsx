@@ -106,7 +106,7 @@ export function Chart(p: ChartProps) {
 
 /** The newest value of each series, or those under the pointer. */
 function Legend({ strokes, unit, at, time }: { strokes: Stroke[]; unit: string; at: number | undefined; time: number | undefined }) {
-  const value = (s: Stroke) => (at === undefined ? (s.values.at(-1) ?? s.values.at(-2)) : s.values[at]) ?? undefined
+  const value = (s: Stroke) => (at === undefined ? s.values.at(-1) : s.values[at]) ?? undefined
   const others = strokes
     .slice(1)
     .map(value)

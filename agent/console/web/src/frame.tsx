@@ -2,10 +2,10 @@
 import { useQuery } from '@tanstack/react-query'
 import { useEffect, useRef, type ReactNode } from 'react'
 import { Link, useLocation } from 'wouter'
-import { alarms, instance } from './api.ts'
+import { instance } from './api.ts'
 import { ApiError } from './call.ts'
+import { useFiring } from './firing.ts'
 import { exact, zoneName } from './format.ts'
-import { worth } from './health.ts'
 import { useManager, useMe } from './me.ts'
 import { usePast } from './past.tsx'
 import { change, usePrefs, type Prefs } from './prefs.ts'
@@ -51,16 +51,6 @@ const managers: typeof places = [
   ],
 ]
 
-/** The alarms that fire and mean trouble, as the navigation and the overview show them. */
-export const useFiring = () =>
-  useQuery({
-    queryKey: ['alarms', 'firing'],
-    queryFn: ({ signal }) => alarms({ limit: 200, offset: 0 }, 'firing', '', signal),
-    refetchInterval: 10000,
-    select: (page) => page.rows.filter(worth),
-    enabled: !useManager().own,
-  })
-
 export const useInstance = () =>
   useQuery({ queryKey: ['instance'], queryFn: ({ signal }) => instance(signal), staleTime: 60000, enabled: !useManager().own }).data
 
@@ -93,7 +83,8 @@ export function Frame({ children }: { children: ReactNode }) {
     before.current = path
     nav.current?.hidePopover?.()
     window.scrollTo(0, 0)
-    main.current?.focus({ preventScroll: true }) // a screen reader goes on at the new page
+    // A screen reader goes on at the new page, or in the field that the page begins with.
+    if (!main.current?.querySelector('input:focus')) main.current?.focus({ preventScroll: true })
   }, [path])
   const n = firing.data?.length ?? 0
   return (

@@ -78,3 +78,19 @@ export function restartable(c: Cluster): string {
   if (safe.length === c.brokers.length) return t(safe.length === 1 ? 'overview.restart.one' : 'overview.restart.any')
   return ''
 }
+
+// Alarms about one disk, the worst first.
+const diskRules = ['guard_rejecting', 'guard_active', 'broker_disk_usage']
+
+/** Returns one alarm for each cause, the worst first: a full disk fires three, and an offline broker leaves its replicas behind. */
+export function causes(alarms: Alarm[]): Alarm[] {
+  const explains = (cause: Alarm, a: Alarm) =>
+    a.rule === 'under_replicated_partitions'
+      ? cause.rule === 'broker_alive'
+      : cause.object === a.object && diskRules.slice(0, Math.max(0, diskRules.indexOf(a.rule))).includes(cause.rule)
+  return alarms.filter((a) => !alarms.some((cause) => explains(cause, a))).toSorted(byWorst)
+}
+
+/** The alarm that has the numbers for another: those of the capacity guard do not say how full the disk is. */
+export const measured = (a: Alarm, all: Alarm[]): Alarm =>
+  (diskRules.includes(a.rule) && all.find((x) => x.rule === 'broker_disk_usage' && x.object === a.object)) || a

@@ -6,6 +6,7 @@ export interface Range {
   start: number // seconds since 1970, as are all times here
   end: number
   step: number
+  now?: number // one more time after the end, which can be most of a step ago
 }
 
 export interface Line {
@@ -32,8 +33,9 @@ export function rangeOf(start: number, end: number): Range {
   return { start: Math.floor(start / step) * step, end: Math.floor(end / step) * step, step }
 }
 
-export function timesOf({ start, end, step }: Range): number[] {
-  return Array.from({ length: Math.floor((end - start) / step) + 1 }, (_, i) => start + i * step)
+export function timesOf({ start, end, step, now }: Range): number[] {
+  const times = Array.from({ length: Math.floor((end - start) / step) + 1 }, (_, i) => start + i * step)
+  return now ? [...times, now] : times
 }
 
 /** Puts the values of a series at their places in a range. */
@@ -62,8 +64,17 @@ export const hasPast = (): Promise<boolean> =>
 
 export async function queryRange(expr: string, range: Range, signal?: AbortSignal): Promise<Line[]> {
   if (!(await hasPast())) return []
-  const answer = await get<Answer<Matrix>>(base + '/metrics/api/v1/query_range', { query: expr, ...range }, signal)
-  return answer.data.result.map((r) => ({ labels: r.metric, values: align(r.values, range) }))
+  const { now, ...steps } = range
+  const [past, present] = await Promise.all([
+    get<Answer<Matrix>>(base + '/metrics/api/v1/query_range', { query: expr, ...steps }, signal),
+    now ? query(expr, signal) : [],
+  ])
+  const lines = new Map(past.data.result.map((r) => [JSON.stringify(r.metric), { labels: r.metric, values: align(r.values, range) }]))
+  for (const { labels, value } of present.filter((s) => Number.isFinite(s.value))) {
+    const key = JSON.stringify(labels)
+    lines.set(key, { labels, values: (lines.get(key)?.values ?? align([], range)).with(-1, value) })
+  }
+  return [...lines.values()]
 }
 
 /** The value of an expression now, for each set of labels. */
@@ -74,6 +85,7 @@ export async function query(expr: string, signal?: AbortSignal): Promise<{ label
     { query: expr },
     signal,
   )
+  if (answer.data.resultType === 'scalar') return [{ labels: {}, value: Number(answer.data.result[1]) }]
   return answer.data.result.map((r) => ({ labels: r.metric, value: Number(r.value[1]) }))
 }
 
@@ -102,10 +114,16 @@ const literal = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
 export const oneOf = (label: string, values: string[]): string => `${label}=~${quote(values.map(literal).join('|'))}`
 
 /** The newest value of a metric for each of some objects. Where there is no history the result is empty: the rest of the page does not need it. */
-export async function newest(metric: string, label: string, names: string[], signal?: AbortSignal): Promise<Record<string, number>> {
+export async function newest(
+  metric: string,
+  label: string,
+  names: string[],
+  signal?: AbortSignal,
+  of: Record<string, string> = {},
+): Promise<Record<string, number>> {
   if (names.length === 0) return {}
   try {
-    const all = await query(`max by(${label}) (${metric}{${oneOf(label, names)}})`, signal)
+    const all = await query(`max by(${label}) (${metric}{${oneOf(label, names)},${matchOf(of)}})`, signal)
     return Object.fromEntries(all.map((s) => [s.labels[label] ?? '', s.value]))
   } catch (err) {
     if (signal?.aborted) throw err

@@ -1,11 +1,12 @@
 // The operations of a manager, which creates clusters and ends them.
-import { get, path, post, put, remove } from './call.ts'
+import { list, type View } from './api.ts'
+import { get, path, post, put, remove, type Query } from './call.ts'
 import { instanceId } from './place.ts'
 import type { Instance, Product, Tag } from './types.ts'
 
 const all = '/v2/default/instances'
 
-export const instances = (s?: AbortSignal) => get<{ instances: Instance[] }>(all, {}, s).then((a) => a.instances)
+export const instances = (v: View, filter: Query, s?: AbortSignal) => list<Instance>(all, 'instances', v, filter, s)
 export const products = (s?: AbortSignal) => get<{ versions: string[]; products: Product[] }>('/v2/kafka/products', {}, s)
 
 export interface NewInstance {
@@ -31,3 +32,7 @@ export const extendInstance = (change: { new_broker_num?: number; new_storage_sp
 export const restartInstance = (change: { brokers?: number[]; accept_offline?: boolean }) =>
   post<{ job_id: string }>(`${all}/${instanceId}/restart`, change)
 export const deleteInstance = (id: string) => remove<void>(all + path`/${id}`)
+
+/** Begins the restart of several clusters. The API answers 200 also where it refused some: those have a reason. */
+export const restartInstances = (ids: string[]) =>
+  post<{ results: { instance: string; error_msg?: string }[] }>(all + '/action', { action: 'restart', instances: ids })

@@ -79,7 +79,7 @@ export function draw(place: HTMLElement, d: Drawing): () => void {
       legend: { show: false },
       tzDate: (s) => (current().zone === 'UTC' ? uPlot.tzDate(new Date(s * 1000), 'Etc/UTC') : new Date(s * 1000)), // days begin at midnight there
       cursor: { y: false, drag: { x: true, y: false, setScale: false } },
-      scales: { x: { range: () => [d.range.start, d.range.end] }, y: { range: () => [0, high] } },
+      scales: { x: { range: () => [d.range.start, d.range.now ?? d.range.end] }, y: { range: () => [0, high] } },
       axes: [
         { ...axis, size: 26, gap: 6, space: 64, grid: { show: false }, values: hours },
         {
@@ -92,7 +92,14 @@ export function draw(place: HTMLElement, d: Drawing): () => void {
           values: (_, all) => all.map((v) => reading(v, d.unit)),
         },
       ],
-      series: [{}, ...d.strokes.map((s) => ({ stroke: ink[s.role], width: 1.5, points: { show: false } }))],
+      series: [
+        {},
+        ...d.strokes.map((s) => ({
+          stroke: ink[s.role],
+          width: 1.5,
+          points: { show: false, size: 4, fill: ink[s.role], filter: () => lone(s.values) },
+        })),
+      ],
       hooks: {
         draw: [(u) => drawLimits(u, d, high, ink, font), (u) => drawFired(u, d, times, ink.bad)],
         setCursor: [(u) => d.hover(u.cursor.idx ?? undefined)],
@@ -104,6 +111,10 @@ export function draw(place: HTMLElement, d: Drawing): () => void {
   )
   return () => chart.destroy()
 }
+
+/** The places of values that no line would show: those without a neighbour, and the newest, whose line can be shorter than a pixel. */
+const lone = (values: (number | null)[]) =>
+  values.flatMap((v, i) => (v !== null && (i === values.length - 1 || (values[i - 1] ?? values[i + 1]) === null) ? [i] : []))
 
 function drawLimits(u: uPlot, d: Drawing, high: number, ink: { ink: string; soft: string }, font: string) {
   const { ctx, bbox } = u

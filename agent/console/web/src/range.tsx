@@ -1,7 +1,7 @@
 // The time that charts show, from the page's address: the last hours, or from one time to another.
 import { useMemo } from 'react'
 import { useNow } from './clock.ts'
-import { exact, readTime, zoneName } from './format.ts'
+import { TimeFilter } from './filter.tsx'
 import { rangeOf, type Range } from './history.ts'
 import { t } from './text/index.ts'
 import { useAddress } from './url.ts'
@@ -21,7 +21,7 @@ export function useRange(usual: Span = '6h'): Range {
   return useMemo(() => {
     if (from > 0 && to > from) return rangeOf(from / 1000, to / 1000)
     const end = minute * 60
-    return rangeOf(end - seconds, end)
+    return { ...rangeOf(end - seconds, end), now: Math.max(end + 1, Date.now() / 1000) }
   }, [from, to, seconds, minute])
 }
 
@@ -29,20 +29,6 @@ export function RangeField({ usual = '6h' }: { usual?: Span }) {
   const { params, set } = useAddress()
   const own = params.has('from') && params.has('to')
   const span = params.get('range')
-  const time = (name: 'from' | 'to') => (
-    <label>
-      {t(`range.${name}`, { zone: zoneName() })}
-      <input
-        key={params.get(name)}
-        defaultValue={exact(Number(params.get(name)))}
-        size={19}
-        onBlur={(e) => {
-          const at = readTime(e.target.value)
-          if (at) set({ [name]: at.getTime() })
-        }}
-      />
-    </label>
-  )
   return (
     <div className="filters">
       <label>
@@ -63,8 +49,8 @@ export function RangeField({ usual = '6h' }: { usual?: Span }) {
           <option value="own">{t('range.own')}</option>
         </select>
       </label>
-      {own && time('from')}
-      {own && time('to')}
+      {own && <TimeFilter name="from" end="from" required />}
+      {own && <TimeFilter name="to" end="to" required />}
     </div>
   )
 }

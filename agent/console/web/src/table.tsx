@@ -7,7 +7,7 @@ import { count } from './format.ts'
 import { t } from './text/index.ts'
 import type { Page } from './types.ts'
 import { Missing, Trouble } from './ui.tsx'
-import { useAddress } from './url.ts'
+import { useAddress, type Change } from './url.ts'
 
 export interface Column<Row> {
   title: string
@@ -32,27 +32,38 @@ interface TableProps<Row> {
   every?: number // reads the rows anew after so many milliseconds
   marked?: (row: Row) => boolean // the row whose detail is shown
   size?: number
+  prefix?: string // of its parameters in the address, where a page has several tables
+}
+
+/** The parameters of one table in the page's address. */
+function useOwnAddress(prefix = '') {
+  const { params, set, link } = useAddress()
+  const own = (part: Change) => Object.fromEntries(Object.entries(part).map(([name, value]) => [prefix + name, value]))
+  return {
+    search: params.get(prefix + 'q') ?? '',
+    sort: params.get(prefix + 'sort') ?? '',
+    page: Math.max(1, Number(params.get(prefix + 'page')) || 1),
+    replace: (part: Change) => set(own(part), { replace: true }),
+    link: (part: Change) => link(own(part)),
+  }
 }
 
 export function Table<Row>(p: TableProps<Row>) {
-  const { params, set, link } = useAddress()
+  const { search, sort, page, replace, link } = useOwnAddress(p.prefix)
   const size = p.size ?? 50
-  const search = params.get('q') ?? ''
-  const sort = params.get('sort') ?? ''
-  const page = Math.max(1, Number(params.get('page')) || 1)
   const view: View = { limit: size, offset: (page - 1) * size, search, sort }
   const { data, error, isPlaceholderData } = useQuery({
     queryKey: [p.name, view, p.depends],
     queryFn: ({ signal }) => p.load(view, signal),
     placeholderData: keepPreviousData,
     refetchInterval: p.every ?? false,
+    staleTime: 0, // some pages take more than the rows from an answer, so each visit needs one
   })
-  const pages = Math.max(1, Math.ceil((data?.total ?? 0) / size))
   return (
     <>
       {(p.search || p.filters) && (
-        <div className="filters" role="search">
-          {p.search && <Search label={p.search} value={search} set={(q) => set({ q, page: undefined }, { replace: true })} />}
+        <div className="filters" role="search" aria-label={p.label}>
+          {p.search && <Search label={p.search} value={search} set={(q) => replace({ q, page: undefined })} />}
           {p.filters}
         </div>
       )}
@@ -61,7 +72,7 @@ export function Table<Row>(p: TableProps<Row>) {
       {data?.rows.length === 0 ? (
         <p className="empty">{search ? t('table.nothing', { search }) : (p.empty ?? t('table.empty'))}</p>
       ) : (
-        <div className="scroll">
+        <div className="scroll" tabIndex={0}>
           <table aria-label={p.label} aria-busy={!data || isPlaceholderData}>
             <thead>
               <tr>
@@ -84,20 +95,33 @@ export function Table<Row>(p: TableProps<Row>) {
           </table>
         </div>
       )}
-      {pages > 1 && (
-        <nav className="row pages" aria-label={t('table.pages')}>
-          {page > 1 && <Link href={link({ page: page === 2 ? undefined : page - 1 })}>{t('table.back')}</Link>}
-          <span className="soft">
-            {t('table.range', {
-              from: count(view.offset + 1),
-              to: count(Math.min(data!.total, view.offset + size)),
-              total: count(data!.total),
-            })}
-          </span>
-          {page < pages && <Link href={link({ page: page + 1 })}>{t('table.next')}</Link>}
-        </nav>
-      )}
+      {data && <Pages label={p.label} page={page} size={size} total={data.total} link={link} />}
     </>
+  )
+}
+
+function Pages({
+  label,
+  page,
+  size,
+  total,
+  link,
+}: {
+  label: string
+  page: number
+  size: number
+  total: number
+  link: (part: Change) => string
+}) {
+  if (total <= size) return null
+  return (
+    <nav className="row pages" aria-label={`${label}: ${t('table.pages')}`}>
+      {page > 1 && <Link href={link({ page: page === 2 ? undefined : page - 1 })}>{t('table.back')}</Link>}
+      <span className="soft">
+        {t('table.range', { from: count((page - 1) * size + 1), to: count(Math.min(total, page * size)), total: count(total) })}
+      </span>
+      {page * size < total && <Link href={link({ page: page + 1 })}>{t('table.next')}</Link>}
+    </nav>
   )
 }
 

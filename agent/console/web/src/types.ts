@@ -16,6 +16,8 @@ export interface Instance {
   created_at?: string // ms since 1970
   storage_space?: number // GB that were asked for
   disk_encrypted?: boolean
+  available_zones?: string[]
+  tags?: Tag[]
   ssl_enable?: boolean
   engine_version?: string
   specification?: string
@@ -118,14 +120,24 @@ export interface Replica {
   lag: Int
 }
 
-export interface Partition {
+/** On which brokers a partition is. */
+export interface Placement {
   partition: number
   leader: number // −1: none
+  size?: Int
+  replicas: Replica[]
+}
+
+export interface Partition extends Placement {
   leo: Int
   hw: Int
   lso: Int
-  size?: Int
-  replicas: Replica[]
+}
+
+export interface PartitionRow extends Placement {
+  start_offset: Int
+  last_offset: Int
+  message_count: Int
 }
 
 export interface TopicDetail {
@@ -399,7 +411,7 @@ export interface AuditEvent {
   id: string
   time: string
   name: string
-  level: string
+  level: 'normal' | 'warning' | 'incident'
   resource: string
   resource_id: string
   user: string // empty: the node itself

@@ -1,6 +1,6 @@
 // Parts of which the pages are made.
 import { useMutation, useQueryClient } from '@tanstack/react-query'
-import { useEffect, useId, useRef, useState, type ReactNode } from 'react'
+import { useEffect, useId, useLayoutEffect, useRef, useState, type ReactNode } from 'react'
 import { Link } from 'wouter'
 import { ApiError } from './call.ts'
 import { useMe, type Action } from './me.ts'
@@ -89,11 +89,13 @@ export function Act({ may, why, kind, onClick, submit, busy, children }: ActProp
 export function Dialog({ title, onClose, children }: { title: string; onClose: () => void; children: ReactNode }) {
   const dialog = useRef<HTMLDialogElement>(null)
   const id = useId()
-  useEffect(() => {
+  // Why a layout effect: only a dialog that is closed while it is still in the document gives the focus back to its button.
+  useLayoutEffect(() => {
     const d = dialog.current
     if (d && !d.open) {
       d.showModal()
-      d.querySelector<HTMLElement>('form input, form select')?.focus()
+      const first = d.querySelector<HTMLElement>('[data-first]') ?? d.querySelector<HTMLElement>('form input, form select')
+      first?.focus()
     }
     return () => d?.close()
   }, [])

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { usesOf } from '../src/pages/usage.tsx'
 import { cast } from '../src/chart.tsx'
 import { holds } from '../src/frame.tsx'
 import { align, rangeOf, timesOf } from '../src/history.ts'
@@ -157,13 +156,4 @@ test('what is deleted is asked for in exact offsets, and is what was shown', () 
     { partition: 2, messages: -1, start_offset: -1, error_msg: 'no leader' },
   ]
   expect(shownOffsets({ partitions })).toEqual([{ partition: 0, offset: 9007199254740993n }])
-})
-
-test('what a client writes and reads is one row, the largest sum first', () => {
-  const of = (user: string, value: number) => ({ labels: { user, client_id: 'x' }, value })
-  expect(usesOf([of('a', 1), of('b', 5)], [of('a', 9), of('c', 2)])).toEqual([
-    { user: 'a', client: 'x', in: 1, out: 9 },
-    { user: 'b', client: 'x', in: 5, out: 0 },
-    { user: 'c', client: 'x', in: 0, out: 2 },
-  ])
 })

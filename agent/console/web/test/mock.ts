@@ -78,6 +78,8 @@ const brokers = (s: State) =>
   })
 
 const members = (s: State) => (trouble(s) ? 4 : 0)
+const memberList = (s: State) =>
+  Array.from({ length: members(s) }, (_, i) => ({ member_id: `settle-${i + 1}-x`, client_id: `settle-${i + 1}`, host: `10.0.7.2${i + 1}` }))
 const offsets = (s: State) =>
   Array.from({ length: 12 }, (_, p) => ({
     topic: 'payments',
@@ -427,11 +429,7 @@ const routes: [RegExp, Answer][] = [
         coordinator_id: 3,
         lag: 1458000,
         assignment_strategy: 'range',
-        members: Array.from({ length: members(s) }, (_, i) => ({
-          member_id: `settle-${i + 1}-x`,
-          client_id: `settle-${i + 1}`,
-          host: `10.0.7.2${i + 1}`,
-        })),
+        members: memberList(s),
         group_message_offsets: offsets(s),
       },
     }),
@@ -447,6 +445,11 @@ const routes: [RegExp, Answer][] = [
       })),
       unread_groups: [{ group_id: 'payments-settle', messages: 1458000 }],
     }),
+  ],
+  [/\/members$/, (s) => ({ members: memberList(s) })],
+  [
+    /\/partitions$/,
+    (s) => ({ partitions: partitions(s).map((p) => ({ ...p, start_offset: p.lso, last_offset: p.hw, message_count: p.hw - p.lso })) }),
   ],
   [/\/groups\/.+\/message-offset$/, (s) => ({ total: 12, group_message_offsets: offsets(s) })],
   [

@@ -118,7 +118,7 @@ const covers = (s: Silence, a: Alarm) =>
 function Quiet({ alarm: a }: { alarm: Alarm }) {
   const [hours, setHours] = useState('2')
   const [reason, setReason] = useState('')
-  const { data } = useQuery({ queryKey: ['silences'], queryFn: ({ signal }) => silences(signal) })
+  const { data } = useQuery({ queryKey: ['silences'], queryFn: ({ signal }) => silences({ limit: 1000, offset: 0 }, signal) })
   const begin = useChange(() => {
     const now = Date.now()
     return silence({
@@ -128,7 +128,7 @@ function Quiet({ alarm: a }: { alarm: Alarm }) {
       endsAt: new Date(now + Number(hours) * 3600000).toISOString(),
     })
   })
-  const active = data?.find((s) => covers(s, a))
+  const active = data?.rows.find((s) => covers(s, a))
   if (active)
     return (
       <p>

@@ -1,10 +1,10 @@
 // The alarms that fire, those that ended, and what is silenced.
-import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { alarms, endSilence, silences } from '../api.ts'
 import { useNow } from '../clock.ts'
+import { ChoiceFilter } from '../filter.tsx'
 import { age, when } from '../format.ts'
-import { began, byWorst, factOf, titleOf } from '../health.ts'
+import { began, factOf, titleOf } from '../health.ts'
 import { Table } from '../table.tsx'
 import { t } from '../text/index.ts'
 import type { Alarm, Silence } from '../types.ts'
@@ -38,7 +38,7 @@ export function Alarms() {
 
 function List({ state }: { state: string }) {
   const now = useNow()
-  const { params, set } = useAddress()
+  const { params } = useAddress()
   const severity = params.get('severity') ?? ''
   const ended = state === 'ended'
   return (
@@ -49,29 +49,20 @@ function List({ state }: { state: string }) {
         depends={[state, severity]}
         every={10000}
         search={t('search.alarm')}
-        load={async (view, signal) => {
-          const page = await alarms(view, state, severity, signal)
-          return ended ? page : { total: page.total, rows: page.rows.toSorted(byWorst) }
-        }}
+        load={(view, signal) => alarms({ ...view, sort: view.sort || (ended ? '' : 'severity') }, state, severity, signal)}
         id={(a) => a.rule + a.object + a.fired}
         empty={t(ended ? 'alarms.noneended' : 'alarms.none')}
         filters={
-          <label>
-            {t('col.severity')}
-            <select value={severity} onChange={(e) => set({ severity: e.target.value, page: undefined })}>
-              <option value="">{t('all')}</option>
-              {(['critical', 'major', 'minor', 'info'] as const).map((s) => (
-                <option key={s} value={s}>
-                  {t(`severity.${s}`)}
-                </option>
-              ))}
-            </select>
-          </label>
+          <ChoiceFilter
+            name="severity"
+            label={t('col.severity')}
+            choices={(['critical', 'major', 'minor', 'info'] as const).map((s) => [s, t(`severity.${s}`)])}
+          />
         }
         columns={[
-          { title: t('col.alarm'), cell: (a) => <Link href={alarmLink(a)}>{titleOf(a)}</Link> },
-          { title: t('col.severity'), cell: (a) => <Severity of={a.severity} /> },
-          { title: t('col.since'), cell: (a) => when(a.fired) },
+          { title: t('col.alarm'), sort: 'rule', cell: (a) => <Link href={alarmLink(a)}>{titleOf(a)}</Link> },
+          { title: t('col.severity'), sort: 'severity', cell: (a) => <Severity of={a.severity} /> },
+          { title: t('col.since'), sort: 'fired', cell: (a) => when(a.fired) },
           ended
             ? { title: t('col.ended'), cell: (a) => when(a.ended) }
             : { title: t('col.lasts'), n: true, cell: (a) => age(began(a), now) },
@@ -83,49 +74,33 @@ function List({ state }: { state: string }) {
 }
 
 function Silences() {
-  const { data, error } = useQuery({ queryKey: ['silences'], queryFn: ({ signal }) => silences(signal) })
   const end = useChange(endSilence)
-  if (!data) return <Trouble error={error} />
-  const now = data.filter((s) => s.status.state !== 'expired')
   return (
     <section aria-label={t('alarms.silences')}>
       <Trouble error={end.error} />
-      {now.length === 0 ? (
-        <p className="empty">{t('silences.none')}</p>
-      ) : (
-        <table aria-label={t('alarms.silences')}>
-          <thead>
-            <tr>
-              <th scope="col">{t('silences.what')}</th>
-              <th scope="col">{t('silences.until')}</th>
-              <th scope="col" className="wide">
-                {t('col.user')}
-              </th>
-              <th scope="col">{t('reason')}</th>
-              <th scope="col">
-                <span className="hidden">{t('silences.end')}</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {now.map((s) => (
-              <tr key={s.id}>
-                <th scope="row" className="mono">
-                  {matchText(s)}
-                </th>
-                <td>{when(s.endsAt)}</td>
-                <td className="wide">{s.createdBy}</td>
-                <td>{s.comment}</td>
-                <td className="n">
-                  <Act may="dms:alarm:silence" kind="quiet" onClick={() => end.mutate(s.id)}>
-                    {t('silences.end')}
-                  </Act>
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      )}
+      <Table<Silence>
+        name="silences"
+        label={t('alarms.silences')}
+        search={t('silences.search')}
+        load={silences}
+        id={(s) => s.id}
+        empty={t('silences.none')}
+        columns={[
+          { title: t('silences.what'), cell: (s) => <span className="mono">{matchText(s)}</span> },
+          { title: t('silences.until'), sort: 'endsAt', cell: (s) => when(s.endsAt) },
+          { title: t('col.user'), wide: true, cell: (s) => s.createdBy },
+          { title: t('reason'), cell: (s) => s.comment },
+          {
+            title: t('col.change'),
+            n: true,
+            cell: (s) => (
+              <Act may="dms:alarm:silence" kind="quiet" onClick={() => end.mutate(s.id)}>
+                {t('silences.end')}
+              </Act>
+            ),
+          },
+        ]}
+      />
     </section>
   )
 }

@@ -1,7 +1,8 @@
 // Who changed what, and when.
 import { useState } from 'react'
 import { audit, auditFile } from '../api.ts'
-import { exact, moment, none, readTime, zoneName } from '../format.ts'
+import { ChoiceFilter, TextFilter, TimeFilter } from '../filter.tsx'
+import { exact, moment, none, zoneName } from '../format.ts'
 import { describe, whoOf } from '../story.ts'
 import { Table } from '../table.tsx'
 import { t } from '../text/index.ts'
@@ -9,11 +10,12 @@ import type { AuditEvent } from '../types.ts'
 import { Dialog, Head, useTitle } from '../ui.tsx'
 import { useAddress } from '../url.ts'
 
-const fields = ['user', 'resource_id', 'name'] as const
+const levels = ['normal', 'warning', 'incident'] as const
+const fields = ['user', 'resource', 'resource_id', 'name', 'id'] as const
 
 export function Audit() {
   useTitle(t('nav.audit'))
-  const { params, set } = useAddress()
+  const { params } = useAddress()
   const [open, setOpen] = useState<AuditEvent>()
   const filter = {
     ...Object.fromEntries(fields.map((f) => [f, params.get(f) ?? undefined])),
@@ -21,25 +23,18 @@ export function Audit() {
     begin_time: params.get('begin') ?? undefined,
     end_time: params.get('end') ?? undefined,
   }
-  const time = (name: 'begin' | 'end') => (
-    <label>
-      {t(`range.${name === 'begin' ? 'from' : 'to'}`, { zone: zoneName() })}
-      <input
-        key={params.get(name)}
-        size={19}
-        defaultValue={params.get(name) ? exact(Number(params.get(name))) : ''}
-        onBlur={(e) => set({ [name]: readTime(e.target.value)?.getTime(), page: undefined })}
-      />
-    </label>
-  )
   return (
     <>
       <Head
         title={t('nav.audit')}
         side={
-          <a className="button" href={auditFile(filter)} download>
-            {t('audit.file')}
-          </a>
+          <div className="row">
+            {(['csv', 'xlsx'] as const).map((format) => (
+              <a key={format} className="button" href={auditFile(filter, format)} download>
+                {t('audit.file', { format: format.toUpperCase() })}
+              </a>
+            ))}
+          </div>
         }
       />
       <section aria-labelledby="title">
@@ -54,30 +49,11 @@ export function Audit() {
           filters={
             <>
               {fields.map((f) => (
-                <label key={f} className="grow">
-                  {t(`audit.${f}`)}
-                  <input
-                    key={params.get(f)}
-                    defaultValue={params.get(f) ?? ''}
-                    spellCheck={false}
-                    onBlur={(e) => e.target.value !== (params.get(f) ?? '') && set({ [f]: e.target.value, page: undefined })}
-                    onKeyDown={(e) => e.key === 'Enter' && e.currentTarget.blur()}
-                  />
-                </label>
+                <TextFilter key={f} name={f} label={t(`audit.${f}`)} grow />
               ))}
-              <label>
-                {t('audit.level')}
-                <select value={params.get('level') ?? ''} onChange={(e) => set({ level: e.target.value, page: undefined })}>
-                  <option value="">{t('all')}</option>
-                  {(['normal', 'warning', 'incident'] as const).map((l) => (
-                    <option key={l} value={l}>
-                      {t(`level.${l}`)}
-                    </option>
-                  ))}
-                </select>
-              </label>
-              {time('begin')}
-              {time('end')}
+              <ChoiceFilter name="level" label={t('audit.level')} choices={levels.map((l) => [l, t(`level.${l}`)])} />
+              <TimeFilter name="begin" end="from" />
+              <TimeFilter name="end" end="to" />
             </>
           }
           columns={[
@@ -105,6 +81,8 @@ function Event({ event: e, onClose }: { event: AuditEvent; onClose: () => void }
   const rows: [string, string][] = [
     [t('time'), exact(moment(e.time), true)],
     [t('audit.name'), e.name],
+    [t('audit.id'), e.id],
+    [t('audit.level'), t(`level.${e.level}`)],
     [t('audit.resource_id'), [e.resource, e.resource_id].filter(Boolean).join(' ')],
     [t('col.user'), whoOf(e)],
     [t('audit.source'), e.source || none],

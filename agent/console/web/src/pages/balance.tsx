@@ -1,10 +1,12 @@
 // Moves partitions between brokers: which topics, to which brokers, what would move, and then the move itself.
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
 import { useLocation } from 'wouter'
 import { reassign, topics, type Moves } from '../api.ts'
+import { ChoiceFilter, TextFilter } from '../filter.tsx'
 import { bytes, count, duration } from '../format.ts'
+import { useMe } from '../me.ts'
 import { t } from '../text/index.ts'
+import type { Broker } from '../types.ts'
 import { Act, Head, Trouble, useChange, useTitle } from '../ui.tsx'
 import { useAddress } from '../url.ts'
 import { useCluster } from './overview.tsx'
@@ -27,24 +29,26 @@ export const namesIn = (text: string): string[] => [...new Set(text.split(/[\s,;
 export function Balance() {
   useTitle(t('nav.balance'))
   const [, go] = useLocation()
-  const { params, set } = useAddress()
+  const { params } = useAddress()
   const brokers = useCluster().data?.brokers ?? []
   const chosen = namesIn(params.get('topics') ?? '')
   const left = new Set(namesIn(params.get('without') ?? '')) // brokers that get nothing
   const limit = Number(params.get('limit')) || -1
   const targets = brokers.filter((b) => b.is_health && !left.has(b.broker_id)).map((b) => Number(b.broker_id))
+  const spread = { brokers: targets, throttle: limit, replication_factor: Number(params.get('replicas')) || undefined }
+  const forbidden = useMe().forbids('dms:partition:reassign') // the dry run needs it, too
   const plan = useQuery({
-    queryKey: ['balance', chosen, targets, limit],
+    queryKey: ['balance', chosen, spread],
     queryFn: async ({ signal }) => {
       const names = chosen.length ? chosen : await everyTopic(signal)
-      return { names, ...(names.length ? await reassign(names, targets, limit, true) : { bytes: 0, moves: [] }) }
+      return { names, ...(names.length ? await reassign(names, spread, true) : { bytes: 0, moves: [] }) }
     },
-    enabled: targets.length > 0,
+    enabled: targets.length > 0 && !forbidden,
     placeholderData: keepPreviousData,
     retry: false,
   })
   const start = useChange(
-    () => reassign(plan.data!.names, targets, limit, false),
+    () => reassign(plan.data!.names, spread, false),
     () => go('/tasks'),
   )
   const nothing = !plan.data || plan.data.moves.length === 0
@@ -54,26 +58,8 @@ export function Balance() {
         <p className="soft">{t('balance.means')}</p>
       </Head>
       <section className="fields" aria-label={t('balance.what')}>
-        <Wish chosen={chosen} limit={limit} set={(change) => set(change, { replace: true })} />
-        <fieldset className="row">
-          <legend>{t('balance.brokers')}</legend>
-          {brokers.map((b) => (
-            <label key={b.broker_id} className="check">
-              <input
-                type="checkbox"
-                disabled={!b.is_health}
-                checked={b.is_health && !left.has(b.broker_id)}
-                onChange={(e) =>
-                  set(
-                    { without: (e.target.checked ? [...left].filter((x) => x !== b.broker_id) : [...left, b.broker_id]).join(',') },
-                    { replace: true },
-                  )
-                }
-              />
-              {t('broker', { id: b.broker_id })}
-            </label>
-          ))}
-        </fieldset>
+        <Wish />
+        <Targets brokers={brokers} left={left} />
       </section>
       <Trouble error={plan.error ?? start.error} />
       {plan.data && !plan.error && <Review plan={plan.data} />}
@@ -81,7 +67,7 @@ export function Balance() {
         <Act
           may="dms:partition:reassign"
           kind="go"
-          busy={start.isPending}
+          busy={start.isPending || plan.isPlaceholderData}
           why={nothing ? t('balance.nothing') : undefined}
           onClick={() => start.mutate(undefined)}
         >
@@ -92,34 +78,43 @@ export function Balance() {
   )
 }
 
-function Wish({ chosen, limit, set }: { chosen: string[]; limit: number; set: (change: Record<string, string | undefined>) => void }) {
-  const [text, setText] = useState(chosen.join(', '))
+function Targets({ brokers, left }: { brokers: Broker[]; left: Set<string> }) {
+  const { set } = useAddress()
   return (
-    <div className="filters">
-      <label className="grow">
-        {t('balance.topics')}
-        <input
-          value={text}
-          spellCheck={false}
-          onChange={(e) => setText(e.target.value)}
-          onBlur={() => set({ topics: namesIn(text).join(',') })}
-          onKeyDown={(e) => e.key === 'Enter' && e.currentTarget.blur()}
-        />
-      </label>
-      <label>
-        {t('balance.limit')}
-        <select value={limit} onChange={(e) => set({ limit: e.target.value === '-1' ? undefined : e.target.value })}>
-          <option value={-1}>{t('balance.nolimit')}</option>
-          {[10, 20, 50, 100, 200, 500].map((n) => (
-            <option key={n} value={n}>
-              {n} MB/s
-            </option>
-          ))}
-        </select>
-      </label>
-    </div>
+    <fieldset className="row">
+      <legend>{t('balance.brokers')}</legend>
+      {brokers.map((b) => (
+        <label key={b.broker_id} className="check">
+          <input
+            type="checkbox"
+            disabled={!b.is_health}
+            checked={b.is_health && !left.has(b.broker_id)}
+            onChange={(e) =>
+              set(
+                { without: (e.target.checked ? [...left].filter((x) => x !== b.broker_id) : [...left, b.broker_id]).join(',') },
+                { replace: true },
+              )
+            }
+          />
+          {t('broker', { id: b.broker_id })}
+        </label>
+      ))}
+    </fieldset>
   )
 }
+
+const Wish = () => (
+  <div className="filters">
+    <TextFilter name="topics" label={t('balance.topics')} grow />
+    <ChoiceFilter name="replicas" label={t('col.replicas')} usual={t('balance.same')} choices={['1', '2', '3'].map((n) => [n, n])} />
+    <ChoiceFilter
+      name="limit"
+      label={t('balance.limit')}
+      usual={t('balance.nolimit')}
+      choices={['10', '20', '50', '100', '200', '500'].map((n) => [n, n + ' MB/s'])}
+    />
+  </div>
+)
 
 const shown = 200
 

@@ -1,6 +1,7 @@
 // Programs that produce to a topic and consume it, ready to copy.
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { authorityLink, instance, sampleCode } from '../api.ts'
+import { TextFilter } from '../filter.tsx'
 import { t } from '../text/index.ts'
 import type { Sample } from '../types.ts'
 import { Copy, Head, Tabs, Trouble, useTitle } from '../ui.tsx'
@@ -44,20 +45,6 @@ export function Connect() {
     placeholderData: keepPreviousData,
   })
   const secured = data?.protocol.startsWith('SASL')
-  const field = (name: 'topic' | 'user', label: string, usual: string) => (
-    <label>
-      {label}
-      <input
-        key={value(name)}
-        defaultValue={value(name)}
-        placeholder={usual}
-        spellCheck={false}
-        autoComplete="off"
-        onBlur={(e) => set({ [name]: e.target.value.trim() }, { replace: true })}
-        onKeyDown={(e) => e.key === 'Enter' && e.currentTarget.blur()}
-      />
-    </label>
-  )
   return (
     <>
       <Head title={t('nav.connect')} />
@@ -72,8 +59,8 @@ export function Connect() {
             ))}
           </select>
         </label>
-        {field('topic', t('col.topic'), 'orders')}
-        {secured && field('user', t('col.user'), 'admin')}
+        <TextFilter name="topic" label={t('col.topic')} placeholder="orders" />
+        {secured && <TextFilter name="user" label={t('col.user')} placeholder="admin" />}
       </div>
       <Trouble error={error} />
       {data && (data.authority || secured) && (

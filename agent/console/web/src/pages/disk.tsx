@@ -3,6 +3,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
 import { disk } from '../api.ts'
 import { Chart } from '../chart.tsx'
+import { ChoiceFilter, NumberFilter } from '../filter.tsx'
 import { bytes, percent } from '../format.ts'
 import { PastSection } from '../past.tsx'
 import { useRange } from '../range.tsx'
@@ -16,13 +17,14 @@ const shareOf = (b: BrokerDisk) => parseFloat(b.data_disk_use_percentage) || 0
 
 export function Disk() {
   useTitle(t('nav.disk'))
-  const { params, set } = useAddress()
+  const { params } = useAddress()
   const range = useRange('7d')
   const top = Number(params.get('top')) || 10
   const minSize = params.get('min') ?? ''
+  const percentage = Math.min(100, Number(params.get('share')) || 0)
   const { data, error } = useQuery({
-    queryKey: ['disk', top, minSize],
-    queryFn: ({ signal }) => disk({ top, ...(minSize && { minSize }) }, signal),
+    queryKey: ['disk', top, minSize, percentage],
+    queryFn: ({ signal }) => disk({ top, minSize, percentage }, signal),
     placeholderData: keepPreviousData,
     refetchInterval: 30000,
   })
@@ -36,6 +38,11 @@ export function Disk() {
         bad={share !== undefined && share > limit}
       >
         {fullest && Number(fullest.data_disk_free_bytes) >= 0 && <p>{t('disk.free', { size: bytes(fullest.data_disk_free_bytes) })}</p>}
+        {share !== undefined && share > limit && (
+          <p>
+            <b>{t('do.broker_disk_usage')}</b>
+          </p>
+        )}
       </Head>
       <Trouble error={error} />
       <Missing names={data?.missing} />
@@ -53,25 +60,9 @@ export function Disk() {
         <div className="head">
           <h2 id="fills">{t('disk.fills')}</h2>
           <div className="filters">
-            <label>
-              {t('disk.top')}
-              <select value={top} onChange={(e) => set({ top: e.target.value === '10' ? undefined : e.target.value })}>
-                {[10, 50, 200].map((n) => (
-                  <option key={n}>{n}</option>
-                ))}
-              </select>
-            </label>
-            <label>
-              {t('disk.min')}
-              <select value={minSize} onChange={(e) => set({ min: e.target.value })}>
-                <option value="">{t('all')}</option>
-                {['100M', '1G', '10G', '100G'].map((s) => (
-                  <option key={s} value={s}>
-                    {s}B
-                  </option>
-                ))}
-              </select>
-            </label>
+            <ChoiceFilter name="top" label={t('disk.top')} usual="10" choices={['50', '200'].map((n) => [n, n])} />
+            <ChoiceFilter name="min" label={t('disk.min')} choices={['100M', '1G', '10G', '100G'].map((s) => [s, s + 'B'])} />
+            <NumberFilter name="share" label={t('disk.above')} />
           </div>
         </div>
         {data?.broker_list.map((b) => (

@@ -15,6 +15,7 @@ import type { GroupDetail, Progress } from '../types.ts'
 import { Act, Confirm, Head, Trouble, useTitle } from '../ui.tsx'
 import { useAddress } from '../url.ts'
 import { stateOf } from './groups.tsx'
+import { Members } from './members.tsx'
 import { ResetDialog } from './reset.tsx'
 
 /** What arrives in a group's topics, and what the group reads. */
@@ -96,6 +97,7 @@ function OneGroup({ name }: { name: string }) {
       {data && <Lag pace={pace} />}
       <Past name={name} />
       {data && <Parts name={name} topics={topics} />}
+      {members > 0 && <Members group={name} />}
       {open === 'reset' && data && <ResetDialog name={name} topics={topics} detail={data} onClose={() => setOpen(undefined)} />}
       {open === 'delete' && (
         <Confirm
@@ -215,7 +217,7 @@ function Parts({ name, topics }: { name: string; topics: string[] }) {
           </>
         }
         columns={[
-          { title: t('col.partition'), cell: (p) => (topics.length > 1 ? `${p.topic} ${p.partition}` : p.partition) },
+          { title: t('col.partition'), sort: 'topic', cell: (p) => (topics.length > 1 ? `${p.topic} ${p.partition}` : p.partition) },
           { title: t('col.member'), cell: (p) => p.client_id || '–' },
           { title: t('col.host'), wide: true, cell: (p) => p.host?.replace(/^\//, '') || '–' },
           {
@@ -230,7 +232,7 @@ function Parts({ name, topics }: { name: string; topics: string[] }) {
             wide: true,
             cell: (p) => (p.message_log_end_offset < 0 ? '–' : String(p.message_log_end_offset)),
           },
-          { title: t('col.lag'), n: true, cell: (p) => (p.lag < 0 ? '–' : count(p.lag)) },
+          { title: t('col.lag'), sort: 'lag', first: 'large', n: true, cell: (p) => (p.lag < 0 ? '–' : count(p.lag)) },
         ]}
       />
     </section>

@@ -59,6 +59,10 @@ function Facts({ instance: i }: { instance: Instance }) {
         <dd>
           <code>{bootstrapOf(i)}</code>
         </dd>
+        <dt>{t('col.id')}</dt>
+        <dd>{i.instance_id}</dd>
+        <dt>{t('instance.zones')}</dt>
+        <dd>{i.available_zones?.join(', ') || '–'}</dd>
         <dt>{t('instance.security')}</dt>
         <dd>{t(i.ssl_enable ? 'on' : 'off')}</dd>
         <dt>{t('instance.encrypt')}</dt>

@@ -2,14 +2,14 @@
 import { useState } from 'react'
 import { leaders } from '../api.ts'
 import { t } from '../text/index.ts'
-import type { Partition } from '../types.ts'
+import type { Placement } from '../types.ts'
 import { Act, Dialog, Trouble, useChange } from '../ui.tsx'
 
 /** Partitions that are not led by their preferred replica, though it is in sync. */
-export const astray = (all: Partition[]) =>
+export const astray = (all: Placement[]) =>
   all.filter((p) => p.leader >= 0 && p.replicas[0]?.in_sync && p.replicas[0].broker !== p.leader).length
 
-export function Leader({ topic, partition: p, onClose }: { topic: string; partition: Partition; onClose: () => void }) {
+export function Leader({ topic, partition: p, onClose }: { topic: string; partition: Placement; onClose: () => void }) {
   const others = p.replicas.filter((r) => r.in_sync && r.broker !== p.leader)
   const [broker, setBroker] = useState(others[0]?.broker)
   const change = useChange(leaders, onClose)

@@ -82,22 +82,23 @@ function SearchForm({ partitions }: { partitions: number }) {
   const { params, set } = useAddress()
   const [from, setFrom] = useState<Start>((params.get('from') as Start) ?? 'newest')
   const [wrong, setWrong] = useState('')
-  const at = params.get('at')
   const submit = (e: FormEvent<HTMLFormElement>) => {
     e.preventDefault()
     const form = new FormData(e.currentTarget)
     const text = (name: string) => String(form.get(name) ?? '').trim()
     const time = from === 'time' ? readTime(text('at')) : undefined
-    if (from === 'time' && !time) return setWrong(t('time.wrong'))
+    const until = readTime(text('until'))
+    if ((from === 'time' && !time) || (text('until') && !until)) return setWrong(t('time.wrong'))
     if (from === 'offset' && !/^\d+$/.test(text('at'))) return setWrong(t('offset.wrong'))
     if (from === 'offset' && !text('p')) return setWrong(t('messages.partition'))
+    setWrong('')
     set({
       from: from === 'newest' ? undefined : from,
       at: time ? time.getTime() : from === 'offset' ? text('at') : undefined,
       p: text('p'),
       text: text('text'),
       skip: undefined,
-      until: undefined,
+      until: until?.getTime(),
       deep: undefined,
       open: undefined,
     })
@@ -114,18 +115,7 @@ function SearchForm({ partitions }: { partitions: number }) {
           ))}
         </select>
       </label>
-      {from === 'time' && (
-        <label>
-          {t('time.in', { zone: zoneName() })}
-          <input name="at" size={19} defaultValue={exact(Number(at) > 1e11 ? Number(at) : Date.now() - 3600000)} />
-        </label>
-      )}
-      {from === 'offset' && (
-        <label>
-          {t('col.offset')}
-          <input name="at" size={12} inputMode="numeric" defaultValue={params.get('from') === 'offset' ? (at ?? '') : ''} />
-        </label>
-      )}
+      <Position from={from} />
       <label>
         {t('col.partition')}
         <select name="p" defaultValue={params.get('p') ?? ''}>
@@ -156,6 +146,32 @@ function SearchForm({ partitions }: { partitions: number }) {
         </p>
       )}
     </form>
+  )
+}
+
+/** The fields for a time range, or for an offset. */
+function Position({ from }: { from: Start }) {
+  const { params } = useAddress()
+  const given = (name: string) => (params.get('from') === from && params.get(name)) || ''
+  if (from === 'offset')
+    return (
+      <label key="offset">
+        {t('col.offset')}
+        <input name="at" size={12} inputMode="numeric" defaultValue={given('at')} />
+      </label>
+    )
+  if (from !== 'time') return null
+  return (
+    <>
+      <label>
+        {t('time.in', { zone: zoneName() })}
+        <input name="at" size={19} defaultValue={exact(Number(given('at')) || Date.now() - 3600000)} />
+      </label>
+      <label>
+        {t('range.to', { zone: zoneName() })}
+        <input name="until" size={19} placeholder={t('now')} defaultValue={given('until') && exact(Number(given('until')))} />
+      </label>
+    </>
   )
 }
 
@@ -251,7 +267,7 @@ function Further({ found, wish }: { found: Found; wish: MessageSearch }) {
       <Link
         href={link({
           skip: (wish.offset ?? 0) + size,
-          until: wish.asc ? undefined : (wish.end_time ?? Number(first.timestamp) + 1),
+          until: wish.asc ? wish.end_time : (wish.end_time ?? Number(first.timestamp) + 1),
           live: undefined,
           open: undefined,
         })}

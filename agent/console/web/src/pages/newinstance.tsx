@@ -212,7 +212,7 @@ function Limits({ flavor: { properties: p }, brokers }: { flavor: Product; broke
       <h2 id="limits">{t('instance.limits')}</h2>
       <dl className="list" aria-labelledby="limits">
         <dt>{t('field.partitions')}</dt>
-        <dd>{t('topic.gives.upto', { n: Number(p.max_partition_per_broker) * (brokers || 0) })}</dd>
+        <dd>{t('instance.partitions', { n: Number(p.max_partition_per_broker) * (brokers || 0) })}</dd>
         <dt>{t('instance.traffic')}</dt>
         <dd>{t('instance.traffic.each', { n: Number(p.max_bandwidth_per_broker) })}</dd>
       </dl>

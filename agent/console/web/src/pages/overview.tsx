@@ -6,8 +6,8 @@ import { audit, cluster } from '../api.ts'
 import { Chart } from '../chart.tsx'
 import { useNow } from '../clock.ts'
 import { age, bytes, count, exact, moment, percent, when } from '../format.ts'
-import { useFiring } from '../frame.tsx'
-import { began, byWorst, factOf, firstStep, fresh, restartable, stillWorks, titleOf } from '../health.ts'
+import { useFiring } from '../firing.ts'
+import { began, causes, factOf, firstStep, fresh, measured, restartable, stillWorks, titleOf } from '../health.ts'
 import { query } from '../history.ts'
 import { PastSection, usePast } from '../past.tsx'
 import { useRange } from '../range.tsx'
@@ -54,7 +54,7 @@ function Answer({
         <Trouble error={error} />
       </section>
     )
-  const worst = alarms.toSorted(byWorst)
+  const worst = causes(alarms)
   const silent = fresh(c.brokers, alarms)
   const problems = worst.length + silent.length
   const first = silent[0] ? t('alarm.broker_alive', { broker: silent[0].broker_id }) : worst[0] && titleOf(worst[0])
@@ -82,11 +82,11 @@ function Answer({
             <SilentBroker key={b.broker_id} broker={b} />
           ))}
           {worst.slice(0, 10).map((a) => (
-            <Problem key={a.rule + a.object} alarm={a} cluster={c} now={now} />
+            <Problem key={a.rule + a.object} alarm={a} fact={factOf(measured(a, alarms))} cluster={c} now={now} />
           ))}
         </ol>
       )}
-      {worst.length > 10 && <Link href="/alarms">{t('overview.all', { n: worst.length })}</Link>}
+      {alarms.length > Math.min(10, worst.length) && <Link href="/alarms">{t('overview.all', { n: alarms.length })}</Link>}
     </section>
   )
 }
@@ -105,7 +105,7 @@ function SilentBroker({ broker: b }: { broker: Broker }) {
 
 export const alarmLink = (a: Alarm) => '/alarm?' + new URLSearchParams({ rule: a.rule, ...(a.object && { object: a.object }) })
 
-function Problem({ alarm: a, cluster: c, now }: { alarm: Alarm; cluster: Cluster; now: number }) {
+function Problem({ alarm: a, fact, cluster: c, now }: { alarm: Alarm; fact: string; cluster: Cluster; now: number }) {
   const labels = a.labels
   return (
     <li>
@@ -116,9 +116,7 @@ function Problem({ alarm: a, cluster: c, now }: { alarm: Alarm; cluster: Cluster
         </p>
       </div>
       <p>
-        {a.rule === 'broker_alive'
-          ? t('overview.behind', { n: c.replicas_count - c.isr_replicas_count, all: c.replicas_count })
-          : factOf(a)}
+        {a.rule === 'broker_alive' ? t('overview.behind', { n: c.replicas_count - c.isr_replicas_count, all: c.replicas_count }) : fact}
       </p>
       <div>
         <Code text={firstStep(a, c.brokers)} />
@@ -127,7 +125,9 @@ function Problem({ alarm: a, cluster: c, now }: { alarm: Alarm; cluster: Cluster
           {!labels.kafka_groups && labels.kafka_topics && (
             <Link href={`/topic/${labels.kafka_topics}/partitions`}>{labels.kafka_topics}</Link>
           )}
-          {/partitions/.test(a.rule) && !labels.kafka_topics && <Link href="/topics?sort=-under_replicated">{t('overview.which')}</Link>}
+          {/partitions|broker_alive/.test(a.rule) && !labels.kafka_topics && (
+            <Link href="/topics?sort=-under_replicated">{t('overview.which')}</Link>
+          )}
           {/disk|guard/.test(a.rule) && <Link href="/disk">{t('overview.fills')}</Link>}
           <Link href={alarmLink(a)}>{t('overview.alarm')}</Link>
         </p>
@@ -249,6 +249,8 @@ export function BrokerTable({ cluster: c, alarms }: { cluster: Cluster; alarms: 
 }
 
 function brokerColumns(limit: number, alarms: Alarm[]): BrokerColumn[] {
+  // A node stops keeping readings when its disk is full; its alarm still has the value.
+  const alarmed = (b: Broker) => alarms.find((a) => a.rule === 'broker_disk_usage' && a.labels.kafka_broker === b.broker_id)?.value
   const reading = (key: Key, cell: (r: BrokerReadings) => string): BrokerColumn => ({
     title: t(key),
     n: true,
@@ -259,7 +261,7 @@ function brokerColumns(limit: number, alarms: Alarm[]): BrokerColumn[] {
   return [
     { title: t('col.broker'), cell: (b) => <Link href={'/brokers/' + b.broker_id}>{b.broker_id}</Link> },
     { title: t('col.state'), cell: (b) => <BrokerState broker={b} alarms={alarms} /> },
-    { title: t('col.disk'), n: true, past: true, cell: (_, r) => <DiskShare percent={r.broker_disk_usage} limit={limit} /> },
+    { title: t('col.disk'), n: true, past: true, cell: (b, r) => <DiskShare percent={r.broker_disk_usage ?? alarmed(b)} limit={limit} /> },
     reading('col.cpu', (r) => percent(r.broker_cpu_usage)),
     reading('col.memory', (r) => percent(r.broker_memory_usage)),
     reading('col.in', (r) => bytes(r.broker_bytes_in_rate)),

@@ -1,21 +1,24 @@
 import { useState } from 'react'
-import { leaders } from '../api.ts'
+import { leaders, partitions } from '../api.ts'
 import { Chart } from '../chart.tsx'
 import { bytes, count, none } from '../format.ts'
 import { matchOf } from '../history.ts'
 import type { Int } from '../json.ts'
+import { useMe } from '../me.ts'
 import { PastSection } from '../past.tsx'
 import { useRange } from '../range.tsx'
+import { Table } from '../table.tsx'
 import { t } from '../text/index.ts'
-import type { Partition } from '../types.ts'
-import { LocalTable } from '../localtable.tsx'
+import type { PartitionRow, Placement } from '../types.ts'
 import { Act, Trouble, useChange } from '../ui.tsx'
 import { DeleteMessages } from './deletemessages.tsx'
 import { astray, Leader } from './leader.tsx'
+import { Rates } from './rates.tsx'
+import { Replicas } from './replicas.tsx'
 import type { TabProps } from './topic.tsx'
 
 /** Says in what state a partition is: without a leader, with replicas that lag, or led by another broker than it should be. */
-export function stateOf(p: Partition): { text: string; kind: 'bad' | 'warn' | 'soft' | '' } {
+export function stateOf(p: Placement): { text: string; kind: 'bad' | 'warn' | 'soft' | '' } {
   if (p.leader < 0) return { text: t('partition.offline'), kind: 'bad' }
   const behind = p.replicas.filter((r) => !r.in_sync)
   if (behind.length) return { text: t('partition.under', { brokers: behind.map((r) => r.broker).join(', ') }), kind: 'warn' }
@@ -30,7 +33,6 @@ const known = (offset: Int) => (offset < 0 ? none : String(offset))
 export function Partitions({ name, detail }: TabProps) {
   const range = useRange()
   const [deletes, setDeletes] = useState(false)
-  const [moved, setMoved] = useState<Partition>()
   const back = useChange(leaders)
   const lost = astray(detail.partitions)
   const of = { kafka_topics: name }
@@ -67,6 +69,7 @@ export function Partitions({ name, detail }: TabProps) {
             curves={[{ expr: `topic_data_size{${match}}`, name: t('chart.stored') }]}
           />
         </div>
+        <Rates match={match} range={range} />
       </PastSection>
       <section aria-labelledby="parts">
         <div className="head">
@@ -84,44 +87,73 @@ export function Partitions({ name, detail }: TabProps) {
         </div>
         {deletes && <DeleteMessages topic={name} partitions={detail.partitions.length} onClose={() => setDeletes(false)} />}
         <Trouble error={back.error} />
-        {moved && <Leader topic={name} partition={moved} onClose={() => setMoved(undefined)} />}
-        <LocalTable<Partition>
-          label={t('tab.partitions')}
-          rows={detail.partitions}
-          id={(p) => String(p.partition)}
-          columns={[
-            { title: t('col.partition'), by: (p) => p.partition, cell: (p) => p.partition },
-            { title: t('col.leader'), by: (p) => p.leader, n: true, cell: (p) => (p.leader < 0 ? '–' : p.leader) },
-            { title: t('col.replicas'), wide: true, cell: (p) => p.replicas.map((r) => r.broker).join(', ') },
-            {
-              title: t('col.state'),
-              by: (p) => ['bad', 'warn', 'soft', ''].indexOf(stateOf(p).kind),
-              cell: (p) => <span className={stateOf(p).kind}>{stateOf(p).text}</span>,
-            },
-            { title: t('col.first'), n: true, wide: true, cell: (p) => known(p.lso) },
-            { title: t('col.end'), n: true, wide: true, cell: (p) => known(p.hw) },
-            {
-              title: t('col.messages'),
-              by: (p) => Number(p.lso) - Number(p.hw),
-              n: true,
-              cell: (p) => (p.hw < 0 || p.lso < 0 ? none : count(Number(p.hw) - Number(p.lso))),
-            },
-            { title: t('col.size'), by: (p) => -Number(p.size ?? 0), n: true, cell: (p) => bytes(p.size) },
-            {
-              title: t('col.change'),
-              n: true,
-              wide: true,
-              cell: (p) =>
-                p.replicas.length > 1 && (
-                  <button type="button" className="quiet" onClick={() => setMoved(p)}>
-                    {t('leader.ask')}
-                    <span className="hidden"> {p.partition}</span>
-                  </button>
-                ),
-            },
-          ]}
-        />
+        <List topic={name} />
       </section>
+    </>
+  )
+}
+
+function List({ topic }: { topic: string }) {
+  const [open, setOpen] = useState<{ Form: typeof Leader; partition: Placement }>()
+  const forbidden = useMe().forbids('dms:partition:reassign')
+  const brokers = (replicas: Placement['replicas']) => replicas.map((r) => r.broker).join(', ') || none
+  const button = (text: string, Form: typeof Leader, partition: Placement) => (
+    <button
+      type="button"
+      className="quiet"
+      disabled={!!forbidden}
+      aria-describedby={forbidden && 'forbidden'}
+      onClick={() => setOpen({ Form, partition })}
+    >
+      {text}
+      <span className="hidden"> {partition.partition}</span>
+    </button>
+  )
+  return (
+    <>
+      {open && <open.Form topic={topic} partition={open.partition} onClose={() => setOpen(undefined)} />}
+      <Table<PartitionRow>
+        name="partitions"
+        label={t('tab.partitions')}
+        depends={topic}
+        every={10000}
+        size={100}
+        load={(view, signal) => partitions(topic, view, signal)}
+        id={(p) => String(p.partition)}
+        columns={[
+          { title: t('col.partition'), sort: 'partition', cell: (p) => p.partition },
+          { title: t('col.leader'), sort: 'leader', n: true, cell: (p) => (p.leader < 0 ? none : p.leader) },
+          { title: t('col.replicas'), wide: true, cell: (p) => brokers(p.replicas) },
+          { title: t('col.insync'), wide: true, cell: (p) => brokers(p.replicas.filter((r) => r.in_sync)) },
+          { title: t('col.state'), sort: 'state', cell: (p) => <span className={stateOf(p).kind}>{stateOf(p).text}</span> },
+          { title: t('col.first'), n: true, wide: true, cell: (p) => known(p.start_offset) },
+          { title: t('col.end'), n: true, wide: true, cell: (p) => known(p.last_offset) },
+          {
+            title: t('col.messages'),
+            sort: 'message_count',
+            first: 'large',
+            n: true,
+            cell: (p) => (p.last_offset < 0 || p.start_offset < 0 ? none : count(p.message_count)),
+          },
+          { title: t('col.size'), sort: 'size', first: 'large', n: true, cell: (p) => bytes(p.size) },
+          {
+            title: t('col.change'),
+            n: true,
+            wide: true,
+            cell: (p) => (
+              <span className="row end">
+                {p.replicas.length > 1 && button(t('leader.ask'), Leader, p)}
+                {button(t('replicas.ask'), Replicas, p)}
+              </span>
+            ),
+          },
+        ]}
+      />
+      {forbidden && (
+        <small id="forbidden" className="wide">
+          {forbidden}
+        </small>
+      )}
     </>
   )
 }

@@ -58,7 +58,7 @@ export function Quotas() {
           id={(q) => JSON.stringify([q.topic, q.user, q['user-default'], q.client, q['client-default']])}
           empty={t('quota.none')}
           columns={[
-            { title: t('quota.who'), cell: whoOf },
+            { title: t('quota.who'), sort: kind === 'topic' ? 'topic' : 'user', cell: whoOf },
             { title: t('quota.produce'), n: true, cell: (q) => rate(q['producer-byte-rate']) },
             { title: t('quota.consume'), n: true, cell: (q) => rate(q['consumer-byte-rate']) },
             {
@@ -78,7 +78,7 @@ export function Quotas() {
           ]}
         />
       </section>
-      {kind !== 'topic' && <Usage />}
+      <Usage key={kind} kind={kind} />
       {open && <Form kind={kind} old={open.old} onClose={() => setOpen(undefined)} />}
     </>
   )

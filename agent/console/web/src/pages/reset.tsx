@@ -48,8 +48,8 @@ export function ResetDialog({
   detail: GroupDetail
   onClose: () => void
 }) {
-  const [kind, setKind] = useState<Kind>('time')
-  const [value, setValue] = useState(exact(new Date(Date.now() - 3600000)))
+  const [kind, setKind] = useState<Kind>('earliest')
+  const [value, setValue] = useState('')
   const [topic, setTopic] = useState(topics.length === 1 ? topics[0]! : '')
   const [partition, setPartition] = useState(-1)
   const [typed, setTyped] = useState('')
@@ -57,7 +57,7 @@ export function ResetDialog({
   const plan = useQuery({
     queryKey: ['reset', name, kind, value, topic, partition],
     queryFn: () => reset(name, wish!, true),
-    enabled: wish !== undefined,
+    enabled: wish !== undefined && detail.members.length === 0, // with members the server refuses a dry run, too
     placeholderData: keepPreviousData,
     retry: false,
   })
@@ -66,7 +66,7 @@ export function ResetDialog({
   const members = detail.members.length
   const why = members
     ? t('reset.members', { n: members })
-    : !wish || !plan.data
+    : !wish || !plan.data || plan.isPlaceholderData
       ? t('reset.missing')
       : typed !== name
         ? t('confirm.name')

@@ -37,7 +37,7 @@ export function SendDialog({ topic, partitions, onClose }: { topic: string; part
         </label>
         <label className="ask">
           {t('col.value')}
-          <textarea name="value" className="mono" rows={10} spellCheck={false} />
+          <textarea data-first name="value" className="mono" rows={10} spellCheck={false} />
         </label>
         <Trouble error={change.error} />
         {sent && (

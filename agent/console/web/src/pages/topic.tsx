@@ -29,7 +29,7 @@ export interface TabProps {
 }
 
 export const useTopic = (name: string) =>
-  useQuery({ queryKey: ['topic', name], queryFn: ({ signal }) => topic(name, signal), refetchInterval: 10000 })
+  useQuery({ queryKey: ['topic', name], queryFn: ({ signal }) => topic(name, signal), refetchInterval: 10000, staleTime: 0 })
 
 export const useRate = (name: string) =>
   useQuery({
@@ -49,6 +49,7 @@ export function TopicPage({ params: { name, tab } }: PageProps) {
   const close = () => setOpen(undefined)
   useTitle(name)
   const Tab = tabs[current]
+  const behind = data?.partitions.filter((p) => p.leader >= 0 && p.replicas.some((r) => !r.in_sync)).length ?? 0
   const offline = data?.partitions.filter((p) => p.leader < 0).length ?? 0
   return (
     <>
@@ -78,6 +79,7 @@ export function TopicPage({ params: { name, tab } }: PageProps) {
           </p>
         )}
         {offline > 0 && <p className="bad">{t('topic.offline', { n: offline })}</p>}
+        {behind > 0 && <p className="warn">{t('topics.under', { n: behind })}</p>}
       </Head>
       <Trouble error={error} />
       <Tabs

@@ -15,8 +15,8 @@ interface Form {
   others: Record<string, string> // settings that were edited
 }
 
-// These have a field of their own.
-const own = new Set(['retention.ms', 'min.insync.replicas', 'flush.messages'])
+/** A number as its field shows it: an emptied field stays empty. */
+const shown = (n: number) => (Number.isNaN(n) ? '' : String(n))
 
 const replicasOf = (d: TopicDetail) => d.partitions[0]?.replicas.length ?? 1
 
@@ -52,8 +52,8 @@ export function TopicSettings({ name, detail }: TabProps) {
   const save = useChange(changeTopic, () => setEdited({}))
   const onOff = (on: boolean) => t(on ? 'on' : 'off')
   const rows = [
-    { name: t('field.partitions'), before: String(before.partitions), after: String(form.partitions) },
-    { name: t('field.retention'), before: String(before.hours), after: String(form.hours) },
+    { name: t('field.partitions'), before: String(before.partitions), after: shown(form.partitions) },
+    { name: t('field.retention'), before: String(before.hours), after: shown(form.hours) },
     { name: t('field.sync'), before: onOff(before.sync), after: onOff(form.sync) },
     { name: t('field.flush'), before: onOff(before.flush), after: onOff(form.flush) },
     ...Object.entries(form.others).map(([name, value]) => ({ name, before: settingOf(detail, name) ?? '–', after: value })),
@@ -78,8 +78,8 @@ export function TopicSettings({ name, detail }: TabProps) {
             required
             min={before.partitions}
             max={Math.max(100, before.partitions)}
-            value={form.partitions}
-            onChange={(e) => set({ partitions: e.target.valueAsNumber || before.partitions })}
+            value={shown(form.partitions)}
+            onChange={(e) => set({ partitions: e.target.valueAsNumber })}
           />
         )}
       </Field>
@@ -91,8 +91,8 @@ export function TopicSettings({ name, detail }: TabProps) {
             required
             min={before.hours < 0 ? -1 : 1}
             max={Math.max(720, before.hours)}
-            value={form.hours}
-            onChange={(e) => set({ hours: e.target.valueAsNumber || before.hours })}
+            value={shown(form.hours)}
+            onChange={(e) => set({ hours: e.target.valueAsNumber })}
           />
         )}
       </Field>
@@ -107,11 +107,7 @@ export function TopicSettings({ name, detail }: TabProps) {
       />
       <details>
         <summary>{t('settings.more')}</summary>
-        <Others
-          settings={detail.topic_other_configs.filter((s) => !own.has(s.name))}
-          edited={form.others}
-          set={(others) => set({ others })}
-        />
+        <Others settings={detail.topic_other_configs} edited={form.others} set={(others) => set({ others })} />
       </details>
       {form.hours < before.hours && form.hours > 0 && <p className="warn">{t('settings.lost', { hours: form.hours })}</p>}
       {form.partitions > before.partitions && <p className="warn">{t('settings.keys')}</p>}

@@ -1,107 +1,94 @@
-// Which clients write and read most.
-import { useQuery } from '@tanstack/react-query'
-import { bytes, percent } from '../format.ts'
-import { query } from '../history.ts'
-import { LocalTable } from '../localtable.tsx'
+// Which clients, or topics, write and read most. The server picks them.
+import type { QuotaKind } from '../api.ts'
+import { ChoiceFilter, NumberFilter } from '../filter.tsx'
+import { bytes, none, percent } from '../format.ts'
+import { query, quote } from '../history.ts'
 import { usePast } from '../past.tsx'
+import { Table, type Column } from '../table.tsx'
 import { t } from '../text/index.ts'
-import { Trouble } from '../ui.tsx'
+import type { Page } from '../types.ts'
 import { useAddress } from '../url.ts'
 import { useCluster } from './overview.tsx'
 
-export interface Use {
-  user: string
-  client: string
-  in: number
-  out: number
-}
-
-type Values = { labels: Record<string, string>; value: number }[]
-
-/** Puts the rates of both directions together, the largest sum first. */
-export function usesOf(written: Values, read: Values): Use[] {
-  const all = new Map<string, Use>()
-  const add = (values: Values, field: 'in' | 'out') =>
-    values.forEach(({ labels, value }) => {
-      const [user, client] = [labels.user ?? '', labels.client_id ?? '']
-      const key = JSON.stringify([user, client])
-      const use = all.get(key) ?? { user, client, in: 0, out: 0 }
-      all.set(key, { ...use, [field]: value })
-    })
-  add(written, 'in')
-  add(read, 'out')
-  return [...all.values()].toSorted((a, b) => b.in + b.out - a.in - a.out)
-}
-
+type Direction = 'in' | 'out'
 const megabyte = 1048576
+const usualTop = 10
 
-export function Usage() {
-  const { params, set } = useAddress()
+interface Use extends Record<Direction, { rate: number; share: number }> {
+  labels: Record<string, string>
+}
+
+/** The expressions for the filters of the page's address: the rates of all, and the ranking of those that are shown. */
+function expressionsOf(kind: QuotaKind, params: URLSearchParams) {
+  const [object, labels] = kind === 'topic' ? ['topic', 'kafka_topics'] : ['client', 'user, client_id']
+  const broker = params.get('broker')
+  const rate = (d: Direction) =>
+    `sum by (${labels}) (rate(belfry_${object}_${d}_bytes_total{${broker ? 'kafka_broker=' + quote(broker) : ''}}[5m]))`
+  const number = (name: string) => Number(params.get(name)) || 0
+  const large = (d: Direction) => `(${rate(d)} >= ${number('above') * megabyte} >= scalar(sum(${rate(d)})) * ${number('share') / 100})`
+  const only = params.get('direction')
+  const ranked = only === 'in' || only === 'out' ? large(only) : `${large('in')} > ${large('out')} or ${large('out')} or ${large('in')}`
+  return { in: rate('in'), out: rate('out'), top: `topk(${number('top') || usualTop}, ${ranked})` }
+}
+
+async function load(exprs: ReturnType<typeof expressionsOf>, signal: AbortSignal): Promise<Page<Use>> {
+  const read = async (d: Direction) => {
+    const found = await query(`(${exprs[d]} and ${exprs.top}) or label_replace(sum(${exprs[d]}), "sum", "1", "", "")`, signal)
+    const sum = found.find((s) => s.labels.sum)?.value
+    const rates = new Map(found.map((s) => [JSON.stringify(s.labels), s.value]))
+    return (labels: Use['labels']) => {
+      const rate = rates.get(JSON.stringify(labels)) ?? 0
+      return { rate, share: sum ? (100 * rate) / sum : 0 }
+    }
+  }
+  const [top, written, fetched] = await Promise.all([query(`sort_desc(${exprs.top})`, signal), read('in'), read('out')])
+  return { total: top.length, rows: top.map(({ labels }) => ({ labels, in: written(labels), out: fetched(labels) })) }
+}
+
+export function Usage({ kind }: { kind: QuotaKind }) {
+  const exprs = expressionsOf(kind, useAddress().params)
   const brokers = useCluster().data?.brokers ?? []
-  const broker = params.get('broker') ?? ''
-  const above = Number(params.get('above')) || 0
-  const share = Number(params.get('share')) || 0
-  const of = broker && `{kafka_broker=${JSON.stringify(broker)}}`
-  const rate = (metric: string) => `sum by (user, client_id) (rate(${metric}${of}[5m]))`
-  const { data, error } = useQuery({
-    queryKey: ['usage', broker],
-    queryFn: async ({ signal }) =>
-      usesOf(await query(rate('belfry_client_in_bytes_total'), signal), await query(rate('belfry_client_out_bytes_total'), signal)),
-    refetchInterval: 30000,
+  if (!usePast()) return null
+  const label = (title: string, name: string): Column<Use> => ({ title, cell: (u) => u.labels[name] || none })
+  const rate = (title: string, d: Direction): Column<Use> => ({
+    title,
+    n: true,
+    cell: (u) => t('usage.rate', { rate: bytes(u[d].rate), share: percent(u[d].share) }),
   })
-  const past = usePast()
-  if (!past) return null
-  const sums = (data ?? []).reduce((s, u) => ({ in: s.in + u.in, out: s.out + u.out }), { in: 0, out: 0 })
-  const part = (n: number, all: number) => (all > 0 ? (100 * n) / all : 0)
-  const shown = (data ?? []).filter(
-    (u) => Math.max(u.in, u.out) >= above * megabyte && Math.max(part(u.in, sums.in), part(u.out, sums.out)) >= share,
-  )
-  const cell = (n: number, all: number) => t('usage.rate', { rate: bytes(n), share: percent(part(n, all)) })
-  const number = (name: 'above' | 'share', label: string) => (
-    <label>
-      {label}
-      <input
-        className="short"
-        type="number"
-        min="0"
-        step="any"
-        defaultValue={params.get(name) ?? ''}
-        onChange={(e) => set({ [name]: e.target.value }, { replace: true })}
-      />
-    </label>
-  )
+  const who =
+    kind === 'topic' ? [label(t('col.topic'), 'kafka_topics')] : [label(t('col.user'), 'user'), label(t('usage.client'), 'client_id')]
   return (
     <section aria-labelledby="usage">
       <h2 id="usage">{t('usage')}</h2>
-      <p className="soft">{t('usage.means')}</p>
-      <div className="filters">
-        <label>
-          {t('nav.brokers')}
-          <select value={broker} onChange={(e) => set({ broker: e.target.value }, { replace: true })}>
-            <option value="">{t('all')}</option>
-            {brokers.map((b) => (
-              <option key={b.broker_id}>{b.broker_id}</option>
-            ))}
-          </select>
-        </label>
-        {number('above', t('usage.above'))}
-        {number('share', t('usage.share'))}
-      </div>
-      <Trouble error={error} />
-      {data && (
-        <LocalTable<Use>
-          label={t('usage')}
-          rows={shown}
-          id={(u) => JSON.stringify([u.user, u.client])}
-          empty={t('usage.none')}
-          columns={[
-            { title: t('col.user'), cell: (u) => u.user || '–' },
-            { title: t('usage.client'), cut: true, cell: (u) => u.client || '–' },
-            { title: t('quota.produce'), n: true, by: (u) => -u.in, cell: (u) => cell(u.in, sums.in) },
-            { title: t('quota.consume'), n: true, by: (u) => -u.out, cell: (u) => cell(u.out, sums.out) },
-          ]}
-        />
-      )}
+      <p className="soft">{t(kind === 'topic' ? 'usage.topics' : 'usage.means')}</p>
+      <Table<Use>
+        name="usage"
+        prefix="usage."
+        label={t('usage')}
+        depends={exprs}
+        every={10000}
+        size={1000}
+        load={(_, signal) => load(exprs, signal)}
+        id={(u) => JSON.stringify(u.labels)}
+        empty={t('usage.none')}
+        filters={
+          <>
+            <ChoiceFilter name="broker" label={t('nav.brokers')} choices={brokers.map((b) => [b.broker_id, b.broker_id])} />
+            <ChoiceFilter
+              name="direction"
+              label={t('usage.direction')}
+              choices={[
+                ['in', t('quota.produce')],
+                ['out', t('quota.consume')],
+              ]}
+            />
+            <ChoiceFilter name="top" label={t('disk.top')} usual={String(usualTop)} choices={['50', '200', '1000'].map((n) => [n, n])} />
+            <NumberFilter name="above" label={t('usage.above')} />
+            <NumberFilter name="share" label={t('usage.share')} />
+          </>
+        }
+        columns={[...who, rate(t('quota.produce'), 'in'), rate(t('quota.consume'), 'out')]}
+      />
     </section>
   )
 }

@@ -20,6 +20,7 @@ export function Users() {
   const console = own || params.get('of') === 'console'
   const [open, setOpen] = useState<Open>()
   const may: Action = console ? 'dms:access:manage' : 'dms:user:create'
+  const hidden = useMe().forbids('dms:access:manage') // the lists need it, too; the button says so
   return (
     <>
       <Head
@@ -42,8 +43,8 @@ export function Users() {
         />
       )}
       <p className="soft">{t(console ? 'users.console.means' : 'users.cluster.means')}</p>
-      {console ? <ConsoleUsers open={setOpen} /> : <ClusterUsers open={setOpen} />}
-      {console && <Policies />}
+      {console ? !hidden && <ConsoleUsers open={setOpen} /> : <ClusterUsers open={setOpen} />}
+      {console && !hidden && <Policies />}
       {open && open.kind !== 'delete' && (
         <Form
           console={console}
