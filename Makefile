@@ -95,12 +95,12 @@ test: ## everything CI runs
 WEB := npm --prefix agent/console/web --no-fund --no-audit --no-update-notifier
 
 .PHONY: pages
-pages: ## the console's pages: format, types, tests, all of them in Chromium, and that dist is built from this source
+pages: build ## the console's pages: format, types, tests, their tasks in Chromium on a real cluster, and that dist is built from this source
 	$(WEB) ci --silent
 	$(WEB) run --silent check
 	$(WEB) run --silent same || { echo 'agent/console/web/dist is not built from this source: npm run build, and commit it'; exit 1; }
 	$(WEB) test --silent
-	$(WEB) run --silent walk
+	BELFRY_PROGRAM='$(CURDIR)/bin/belfry' $(WEB) run --silent walk
 
 .PHONY: patient
 patient:
