@@ -420,6 +420,7 @@ export interface AuditEvent {
   response: string
   code: number
   client_id?: string // of a Kafka client
+  node?: string // whose log has it
 }
 
 /** An identity provider by which users can sign in. */

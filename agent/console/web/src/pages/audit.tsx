@@ -87,6 +87,7 @@ function Event({ event: e, onClose }: { event: AuditEvent; onClose: () => void }
     [t('col.user'), whoOf(e)],
     [t('audit.source'), e.source || none],
     ...(e.client_id ? [[t('audit.client_id'), e.client_id] satisfies [string, string]] : []),
+    [t('col.node'), e.node || none],
     [t('audit.code'), String(e.code || none)],
   ]
   return (
