@@ -148,8 +148,18 @@ func New(o Options) (*API, error) {
 
 // Versions returns which versions of an API are served; wire asks before it decodes.
 func (a *API) Versions(s *wire.Session, key int16) (min, max int16, ok bool) {
-	row, ok := a.of(s)[key]
+	row, ok := a.rowOf(s, key)
 	return 0, row.max, ok
+}
+
+// rowOf returns how an API is served to a session. Why not by the versions in a.logins: this program's own clients are shown newer ones
+// than an instance of an older release serves to others, also before they log in.
+func (a *API) rowOf(s *wire.Session, key int16) (row, bool) {
+	if s != nil && !s.Login.Open() && !a.beforeLogin(key) {
+		return row{}, false
+	}
+	found, ok := a.shown(s)[key]
+	return found, ok
 }
 
 // Call is a request on its way through its handler. It is passed by value: a pointer would be an allocation for each request.
@@ -160,7 +170,7 @@ func (c Call) principal() auth.Principal { return c.Session.Principal }
 
 // Serve dispatches one request of a connection; see wire.Handler.
 func (a *API) Serve(r *wire.Request) {
-	row, ok := a.of(r.Session)[r.Key]
+	row, ok := a.rowOf(r.Session, r.Key)
 	if !ok || r.Version < 0 || r.Version > row.max {
 		r.Drop(fmt.Errorf("cannot serve API key %d version %d: not in the table of served versions", r.Key, r.Version))
 		return

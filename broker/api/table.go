@@ -132,16 +132,9 @@ func tables(version string, h *handlers) (clients, brokers table, err error) {
 	return clients, brokers, nil
 }
 
-// of returns what is served to a session; nil stands for any. Why more to brokers and agents: what they
-// ask for is as new as this program, whatever an instance of an older version shows to its clients.
-func (a *API) of(s *wire.Session) table {
-	if s != nil && !s.Login.Open() {
-		return a.logins
-	}
-	return a.shown(s)
-}
-
 // shown returns what a session is told that there is. A client that has not logged in yet is told all, and served what it needs for that.
+// Nil stands for any session. Why more to brokers and agents: what they ask for is as new as this program, whatever an instance of an
+// older version shows to its clients.
 func (a *API) shown(s *wire.Session) table {
 	switch {
 	case s == nil, s.Software == auth.BrokerSoftware && s.Brokers:

@@ -51,13 +51,14 @@ async function create(u: Driver, name: string): Promise<string> {
   await u.type('Brokers', '1')
   await u.type('Storage in GB', '1')
   await u.expand('More choices')
+  await u.choose('Kafka version', '2.7')
   await u.type('Zones', 'east')
   await u.toggle('Encrypted disk')
   await u.inspect('newinstance', `belfry instance create ${name}`)
   await u.press('Create')
   await u.inspect('instances', `${name} runs`)
   const id = (await api.get(`${instances}?name=${name}`)).instances[0].instance_id
-  await runs(id, { broker_num: 1, ssl_enable: true, disk_encrypted: true, available_zones: ['east'] })
+  await runs(id, { broker_num: 1, ssl_enable: true, disk_encrypted: true, engine_version: '2.7', available_zones: ['east'] })
   return id
 }
 
