@@ -114,7 +114,7 @@ func cannotProduce(topic string, limit int, err error) error {
 			topic, err, limit)
 	case errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
 		return fmt.Errorf("cannot produce to %s: %w\n`belfry topic describe %s` shows who is in sync, and min.insync.replicas", topic, err, topic)
-	case errors.Is(err, kgo.ErrRecordTimeout):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, kgo.ErrRecordRetries):
 		return fmt.Errorf("cannot produce to %s: %w\nIts partition has no leader that answers. `belfry topic describe %s` shows who leads: that broker is down, or not where its setting advertised.listeners says", topic, err, topic)
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		err = ofTopic(topic, err)
@@ -209,10 +209,13 @@ type sender struct {
 	limit    int
 	together *kgo.Client // sends messages in batches within the limit
 	alone    *kgo.Client // sends a message that only fits because a broker measures a single one without its batch
+
+	deadline context.Context // of the messages that are sent within a second
+	renewed  time.Time
 }
 
 func (c *client) newSender(limit int, codec kgo.CompressionCodec, byPartition bool) (*sender, error) {
-	opts := []kgo.Opt{kgo.ProducerBatchCompression(codec), kgo.RecordDeliveryTimeout(2 * clientTimeout), kgo.ProducerLinger(5 * time.Millisecond),
+	opts := []kgo.Opt{kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(5 * time.Millisecond),
 		kgo.RecordRetries(refusals), kgo.MaxBufferedBytes(max(2*limit, 64<<20)),
 		// Why not at once: the broker that is asked may hear a moment later of a topic that was just made.
 		kgo.UnknownTopicRetries(3), kgo.MetadataMinAge(250 * time.Millisecond)}
@@ -259,6 +262,7 @@ func (s *sender) send(ctx context.Context, r *kgo.Record, done func(*kgo.Record,
 	if size > s.limit {
 		return errTooLong{s.limit}
 	}
+	r.Context = s.delivery()
 	if size+frame+headerFrame*len(r.Headers) <= s.limit {
 		s.together.Produce(ctx, r, done)
 		return nil
@@ -268,6 +272,17 @@ func (s *sender) send(ctx context.Context, r *kgo.Record, done func(*kgo.Record,
 	}
 	s.alone.Produce(ctx, r, done)
 	return s.alone.Flush(ctx)
+}
+
+// delivery returns a context that ends when a message sent now has waited too long. Why not kgo.RecordDeliveryTimeout: it counts from
+// the message's timestamp, and --json keeps old ones.
+func (s *sender) delivery() context.Context {
+	if time.Since(s.renewed) >= time.Second {
+		ctx, cancel := context.WithTimeout(context.Background(), 2*clientTimeout)
+		context.AfterFunc(ctx, cancel)
+		s.deadline, s.renewed = ctx, time.Now()
+	}
+	return s.deadline
 }
 
 // flush waits until every message was taken or refused.

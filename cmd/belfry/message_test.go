@@ -434,3 +434,16 @@ func TestWhatIsWaitedFor(t *testing.T) {
 		}
 	}
 }
+
+func TestProduceKeepsAnOldTimestamp(t *testing.T) {
+	n := quickNode(t)
+	cli(t, n, "", "topic", "create", "copy")
+	old := time.Now().Add(-time.Hour).Truncate(time.Second)
+	if code, _, errOut := cli(t, n, `{"value":"a","timestamp":"`+old.Format(time.RFC3339)+`"}`, "message", "produce", "copy", "--json"); code != exitOK {
+		t.Fatal(errOut)
+	}
+	_, out, _ := cli(t, n, "", "message", "consume", "copy", "-o", "json")
+	if got, err := messageOf(out); err != nil || !got.Timestamp.Equal(old) {
+		t.Errorf("consumed %s (%v), want the time %v", out, err, old)
+	}
+}
