@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -27,10 +29,10 @@ const (
 )
 
 func (s *Server) streamRoutes() []route {
-	open := make(slots, mostStreams)
+	all := &streams{open: make(slots, mostStreams)}
 	return []route{
 		read("/v2/{project_id}/instances/{instance_id}/stream", streamAction, "Follow alarms and tasks as server-sent events",
-			func(c *call, in *streamIn) (eventStream, error) { return eventStream{}, s.stream(c, in, open) }).here(),
+			func(c *call, in *streamIn) (eventStream, error) { return eventStream{}, s.stream(c, in, all) }).here(),
 	}
 }
 
@@ -44,28 +46,33 @@ type eventStream struct{}
 // followedList is a list of the API that a stream sends at its start and after each change.
 type followedList struct {
 	action string
-	read   func(*Server, *call) (any, error)
+	read   func(*follower) (any, error)
 }
 
 // followedLists has them by the names of their events, which are the last parts of their paths.
 func followedLists() map[string]followedList {
 	return map[string]followedList{
-		"alarms": {"dms:alarm:list", func(s *Server, c *call) (any, error) {
-			if s.o.Clusters != nil {
-				return &alarmList{Alarms: []alarmBody{}}, nil // only its clusters have alarms
-			}
-			return s.alarms(c, &alarmsIn{page: page{Limit: mostPage}})
-		}},
-		"tasks": {"dms:instance:getBackgroundTask", func(s *Server, c *call) (any, error) { return s.tasks(c, &tasksIn{Limit: mostPage}) }},
+		"alarms": {"dms:alarm:list", (*follower).alarms},
+		"tasks":  {"dms:instance:getBackgroundTask", (*follower).tasks},
+	}
+}
+
+// streams is what the streams of a server share.
+type streams struct {
+	open   slots
+	alarms struct { // Why shared: each read asks all nodes
+		sync.Mutex
+		list *alarmList
+		read time.Time
 	}
 }
 
 // stream reads the lists once, so that a refusal has its HTTP status, and has the answer follow them.
-func (s *Server) stream(c *call, in *streamIn, open slots) error {
+func (s *Server) stream(c *call, in *streamIn, all *streams) error {
 	known := slices.Sorted(maps.Keys(followedLists()))
 	names := strings.Split(cmp.Or(in.Events, strings.Join(known, ",")), ",")
 	slices.Sort(names)
-	f := &follower{server: s, call: c, names: slices.Compact(names), sent: map[string][]byte{}}
+	f := &follower{server: s, all: all, call: c, names: slices.Compact(names), sent: map[string][]byte{}}
 	for _, name := range f.names {
 		if err := oneOf("events", name, known...); err != nil {
 			return err
@@ -76,12 +83,12 @@ func (s *Server) stream(c *call, in *streamIn, open slots) error {
 		return err
 	}
 	select {
-	case open <- struct{}{}:
+	case all.open <- struct{}{}:
 	default:
 		return problemOf(conflict, "%d streams are open, the limit: close one, or ask another node", mostStreams)
 	}
 	c.stream = func(w http.ResponseWriter) {
-		defer func() { <-open }()
+		defer func() { <-all.open }()
 		f.run(w, first)
 	}
 	return nil
@@ -90,6 +97,7 @@ func (s *Server) stream(c *call, in *streamIn, open slots) error {
 // follower writes one stream.
 type follower struct {
 	server *Server
+	all    *streams
 	call   *call
 	names  []string
 	sent   map[string][]byte // the last event of each name
@@ -140,7 +148,7 @@ func (f *follower) changes() (events string, err error) {
 		if f.server.o.Clusters != nil && id != anyInstance {
 			err = f.server.askNode(f.call, id, http.MethodGet, fmt.Sprintf("/v2/-/instances/%s/%s?limit=%d", anyInstance, name, mostPage), nil, body)
 		} else {
-			body, err = list.read(f.server, f.call)
+			body, err = list.read(f)
 		}
 		if err != nil {
 			return "", err
@@ -155,6 +163,25 @@ func (f *follower) changes() (events string, err error) {
 		}
 	}
 	return events, nil
+}
+
+func (f *follower) tasks() (any, error) { return f.server.tasks(f.call, &tasksIn{Limit: mostPage}) }
+
+func (f *follower) alarms() (any, error) {
+	if f.server.o.Clusters != nil {
+		return &alarmList{Alarms: []alarmBody{}}, nil // only its clusters have alarms
+	}
+	last := &f.all.alarms
+	last.Lock()
+	defer last.Unlock()
+	if time.Since(last.read) >= streamInterval/2 {
+		list, err := f.server.alarms(&call{Context: context.WithoutCancel(f.call)}, &alarmsIn{page: page{Limit: mostPage}})
+		if err != nil {
+			return nil, err
+		}
+		last.list, last.read = list, time.Now()
+	}
+	return last.list, nil
 }
 
 // eventText returns an event. Requires: data has no line break, as compact JSON has none.

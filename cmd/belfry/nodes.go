@@ -44,7 +44,7 @@ var _ console.Nodes = nodes{}
 
 // own returns what this node says of itself.
 func (a nodes) own() console.Node {
-	one := console.Node{ID: a.common.broker, Receivers: a.common.notify.Status()}
+	one := console.Node{ID: a.common.broker, Receivers: a.common.notify.Status(), Alarms: console.NodeAlarms(a.common.alarms)}
 	all := a.agentBase.certificates()
 	if a.node != nil {
 		all = a.node.certificates()

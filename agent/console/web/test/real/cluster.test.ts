@@ -68,7 +68,7 @@ test('in trouble the pages tell of a killed broker, a full disk and a group that
     await admin(Driver, '/', async (u) => {
       await u.sees('Broker 3 is offline')
       await u.sees(/billing is 20 0\d\d messages behind in orders/)
-      await u.inspect('trouble', 'refuses writes')
+      await u.inspect('trouble', 'Broker 2 refuses writes')
       await u.misses(/past its limit|have a replica behind/) // alarms of the same causes
       await u.follow('Members and partitions')
       await u.inspect('trouble-group', 'No member reads')
