@@ -337,13 +337,12 @@ func (b *Broker) serverOptions(c *components) wire.Options {
 		listeners = append(listeners, b.served(l))
 	}
 	listeners = append(listeners, wire.Listener{Name: b.listeners.InterBroker, Brokers: true, Internal: true, Net: b.inProcess})
-	idle := v.Duration("connections.max.idle.ms")
 	return wire.Options{
 		Listeners: listeners, Handler: c.api, Versions: c.api.Versions, Role: c.api.Role, Delay: c.api.Delay, Stats: b.stats, Logger: b.log,
 		MaxRequestBytes: int(v.Int("socket.request.max.bytes")),
 		MaxPlainBytes:   int(v.Int("socket.request.plain.max.bytes")),
 		RequestMemory:   v.Int("queued.max.request.bytes"),
-		IdleTimeout:     func() time.Duration { return idle },
+		IdleTimeout:     b.settings.idleTimeout,
 		MaxPerIP:        func() int { return int(b.settings.values().Int("max.connections.per.ip")) },
 		MaxConnections:  b.maxConnections,
 		MaxAt:           func(listener string) int { return int(b.settings.values().Listener(listener).Int("max.connections")) },

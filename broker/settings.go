@@ -3,6 +3,7 @@ package broker
 import (
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"github.com/belfry-mq/belfry/broker/config"
 	"github.com/belfry-mq/belfry/broker/metadata"
@@ -14,11 +15,12 @@ type settings struct {
 	node metadata.BrokerID
 	file *config.Values
 	now  atomic.Pointer[config.Values]
+	idle atomic.Int64 // connections.max.idle.ms as a time.Duration; it is read for each request
 }
 
 func newSettings(node metadata.BrokerID, file *config.Values) *settings {
 	s := &settings{node: node, file: file}
-	s.now.Store(config.NodeValues(file, nil, nil))
+	s.store(config.NodeValues(file, nil, nil))
 	return s
 }
 
@@ -31,8 +33,15 @@ func (s *settings) of(img *metadata.Image) (all, own map[string]string) {
 // apply makes the image's settings the ones of now.
 func (s *settings) apply(img *metadata.Image) {
 	all, own := s.of(img)
-	s.now.Store(config.NodeValues(s.file, all, own))
+	s.store(config.NodeValues(s.file, all, own))
 }
+
+func (s *settings) store(v *config.Values) {
+	s.idle.Store(int64(v.Duration("connections.max.idle.ms")))
+	s.now.Store(v)
+}
+
+func (s *settings) idleTimeout() time.Duration { return time.Duration(s.idle.Load()) }
 
 // values gives the broker's effective settings.
 func (s *settings) values() *config.Values { return s.now.Load() }

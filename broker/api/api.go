@@ -66,7 +66,6 @@ type API struct {
 	*shared
 	*controllers
 	clients, brokers, agents table // what is served to each
-	logins                   table // what is served before a login
 	features                 []controller.Feature
 	telemetry                *telemetryAPI
 	refusals                 *refusals
@@ -137,12 +136,6 @@ func New(o Options) (*API, error) {
 	}
 	a.agents = served(h)
 	a.clients, a.brokers, err = tables(o.Version, h)
-	a.logins = table{}
-	for _, key := range []int16{kmsg.ApiVersions.Int16(), kmsg.SASLHandshake.Int16(), kmsg.SASLAuthenticate.Int16()} {
-		if row, ok := a.clients[key]; ok {
-			a.logins[key] = row
-		}
-	}
 	return a, err
 }
 
@@ -152,10 +145,9 @@ func (a *API) Versions(s *wire.Session, key int16) (min, max int16, ok bool) {
 	return 0, row.max, ok
 }
 
-// rowOf returns how an API is served to a session. Why not by the versions in a.logins: this program's own clients are shown newer ones
-// than an instance of an older release serves to others, also before they log in.
+// rowOf returns how an API is served to a session. Before the login, too, its versions are those that the session is shown.
 func (a *API) rowOf(s *wire.Session, key int16) (row, bool) {
-	if s != nil && !s.Login.Open() && !a.beforeLogin(key) {
+	if s != nil && !s.Login.Open() && !beforeLogin(key) {
 		return row{}, false
 	}
 	found, ok := a.shown(s)[key]
@@ -179,7 +171,7 @@ func (a *API) Serve(r *wire.Request) {
 		r.Account = account
 	}
 	call := Call{r}
-	if login := &r.Session.Login; login.Expired(a.now) && !a.beforeLogin(r.Key) {
+	if login := &r.Session.Login; login.Expired(a.now) && !beforeLogin(r.Key) {
 		r.Drop(errExpired)
 		return
 	}
@@ -197,7 +189,9 @@ func (a *API) Serve(r *wire.Request) {
 }
 
 // beforeLogin reports whether an API is served to clients that have not logged in, or whose login has expired.
-func (a *API) beforeLogin(key int16) bool { _, ok := a.logins[key]; return ok }
+func beforeLogin(key int16) bool {
+	return key == kmsg.ApiVersions.Int16() || key == kmsg.SASLHandshake.Int16() || key == kmsg.SASLAuthenticate.Int16()
+}
 
 // serve has a request answered, if its client may make it. What a handler answers for each topic, group or other item it authorises itself.
 func (a *API) serve(r Call, row row) {

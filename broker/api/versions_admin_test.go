@@ -188,13 +188,13 @@ func askDescribeConfigs(t *testing.T, w *world, v int16) {
 	if every := w.raw.ask(describe(v, kmsg.ConfigResourceTypeTopic, "t", []string{}...)).(*kmsg.DescribeConfigsResponse).Resources[0]; len(every.Configs) != len(topic.Configs) {
 		t.Errorf("an empty list of names gives %d settings, want all", len(every.Configs))
 	}
-	broker := w.raw.ask(describe(v, kmsg.ConfigResourceTypeBroker, "0", "message.max.bytes", "num.partitions")).(*kmsg.DescribeConfigsResponse).Resources[0]
+	broker := w.raw.ask(describe(v, kmsg.ConfigResourceTypeBroker, "0", "message.max.bytes", "group.max.size")).(*kmsg.DescribeConfigsResponse).Resources[0]
 	code(t, broker.ErrorCode, nil)
 	if len(broker.Configs) != 2 {
 		t.Fatalf("settings %+v, want the two asked for", broker.Configs)
 	}
 	for _, c := range broker.Configs {
-		if readOnly := c.Name == "num.partitions"; c.ReadOnly != readOnly {
+		if readOnly := c.Name == "group.max.size"; c.ReadOnly != readOnly {
 			t.Errorf("%s read only: %v", c.Name, c.ReadOnly)
 		}
 	}

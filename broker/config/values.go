@@ -202,11 +202,19 @@ func (r *reader) plan(v *Values) {
 	}
 }
 
+// CheckSessionLimits returns an error if the limits leave members of groups no session time-out.
+func (v *Values) CheckSessionLimits() error {
+	if lo, hi := v.Int("group.min.session.timeout.ms"), v.Int("group.max.session.timeout.ms"); lo > hi {
+		return fmt.Errorf("group.min.session.timeout.ms (%d) is above group.max.session.timeout.ms (%d)", lo, hi)
+	}
+	return nil
+}
+
 // together checks what one row cannot know.
 func (v *Values) together(name string) []error {
 	var errs []error
-	if lo, hi := v.Int("group.min.session.timeout.ms"), v.Int("group.max.session.timeout.ms"); lo > hi {
-		errs = append(errs, fmt.Errorf("%s: group.min.session.timeout.ms (%d) is above group.max.session.timeout.ms (%d)", name, lo, hi))
+	if err := v.CheckSessionLimits(); err != nil {
+		errs = append(errs, fmt.Errorf("%s: %w", name, err))
 	}
 	errs = append(errs, v.consumerLimits(name)...)
 	if s, h := v.Int("broker.session.timeout.ms"), v.Int("broker.heartbeat.interval.ms"); s < 2*h {

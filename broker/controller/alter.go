@@ -123,6 +123,11 @@ func (d *decision) alter(a Alter) ([]metadata.Record, error) {
 			return nil, err
 		}
 	}
+	if a.Resource.Kind == metadata.BrokerResource {
+		if err := d.checkBrokers(a.Resource, next); err != nil {
+			return nil, err
+		}
+	}
 	if scope == config.Topic && slices.ContainsFunc(a.Changes, func(c Change) bool { return c.Name == config.FlushMessages }) {
 		d.dropUnneeded(next, old, d.img.Topic(a.Resource.Name).LeastReplicas())
 	}
@@ -323,6 +328,29 @@ func (d *decision) checkGroup(r metadata.Resource, next map[string]string) error
 	own := config.GroupValues(d.settings(), nil, nil, next)
 	if s, h := own.Int("consumer.session.timeout.ms"), own.Int("consumer.heartbeat.interval.ms"); s <= h {
 		return refuse(codeInvalidConfig, "%v: consumer.session.timeout.ms (%d) has to be above consumer.heartbeat.interval.ms (%d)", r, s, h)
+	}
+	return nil
+}
+
+// leastIdleMs bounds connections.max.idle.ms at run time. Why: the value outlasts restarts, and taking it back needs a connection.
+const leastIdleMs = 5000
+
+// checkBrokers refuses settings with which a broker would lock clients out.
+func (d *decision) checkBrokers(r metadata.Resource, next map[string]string) error {
+	if ms, err := strconv.Atoi(next["connections.max.idle.ms"]); err == nil && ms > 0 && ms < leastIdleMs {
+		return refuse(codeInvalidConfig, "%v: cannot set connections.max.idle.ms to %d at run time: want at least %d, or -1", r, ms, leastIdleMs)
+	}
+	common, own := d.img.Config(metadata.Resource{Kind: metadata.BrokerResource}), []map[string]string{next}
+	if r.Name == "" {
+		common = next
+		for _, b := range d.img.Brokers() {
+			own = append(own, d.img.Config(metadata.Resource{Kind: metadata.BrokerResource, Name: strconv.Itoa(int(b.ID))}))
+		}
+	}
+	for _, one := range own {
+		if err := config.NodeValues(d.file, common, one).CheckSessionLimits(); err != nil {
+			return refuse(codeInvalidConfig, "%v: %v; change both together", r, err)
+		}
 	}
 	return nil
 }
