@@ -10,10 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/belfry-mq/belfry/broker/brokertest"
+	"github.com/belfry-mq/belfry/broker/brokertest/port"
 	"github.com/belfry-mq/belfry/broker/certs"
 	"github.com/belfry-mq/belfry/broker/keystore"
 )
@@ -22,25 +24,7 @@ import (
 func TestSettingsOfAListener(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	identity := func(id int32) string {
-		authority, err := certs.New("test", time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		cert, err := authority.Issue(id, nil, time.Now())
-		if err != nil {
-			t.Fatal(err)
-		}
-		chain, key, err := keystore.WritePEM(cert)
-		if err != nil {
-			t.Fatal(err)
-		}
-		file := filepath.Join(dir, string(rune('0'+id))+".pem")
-		if err := os.WriteFile(file, slices.Concat(chain, key), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return file
-	}
+	identity := func(id int32) string { return identityFile(t, dir, id) }
 	b := brokertest.Start(t, brokertest.Set(map[string]string{
 		"listeners":                                       "PLAINTEXT://127.0.0.1:0,INTERNAL://127.0.0.1:0,EXTERNAL://127.0.0.1:0,CERTIFIED://127.0.0.1:0",
 		"listener.security.protocol.map":                  "INTERNAL:SASL_SSL,EXTERNAL:SASL_SSL,CERTIFIED:SSL",
@@ -89,6 +73,48 @@ func TestSettingsOfAListener(t *testing.T) {
 	}
 }
 
+// TestMutualTLSAtRunTime: it ends the connections of clients without a certificate, holds over a restart, and can be turned off.
+func TestMutualTLSAtRunTime(t *testing.T) {
+	t.Parallel()
+	at, dir := port.Addr(t), t.TempDir()
+	file := map[string]string{"listeners": "PLAINTEXT://" + port.Addr(t) + ",SSL://" + at, "ssl.keystore.location": identityFile(t, dir, 1)}
+	b := brokertest.Start(t, brokertest.Set(file))
+	var conn net.Conn
+	served := func() bool {
+		_ = conn.SetDeadline(time.Now().Add(time.Minute))
+		_, _ = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1)) // the read fails, too
+		_, err := conn.Read(make([]byte, 16<<10))
+		return err == nil
+	}
+	connects := func() bool {
+		c, err := tls.Dial("tcp", at, &tls.Config{InsecureSkipVerify: true})
+		if err == nil {
+			conn = c
+			t.Cleanup(func() { _ = c.Close() })
+		}
+		return err == nil // TLS 1.3 refuses later
+	}
+	set := func(value string) {
+		if refused := setOf(t, b, "0", kadm.SetConfig, map[string]string{"ssl.client.auth": value}); refused != "" {
+			t.Fatal(refused)
+		}
+	}
+	if !connects() || !served() {
+		t.Fatal("without mutual TLS a client is not served")
+	}
+	set("required")
+	brokertest.Eventually(t, "the open connection ends", func() bool { return !served() })
+	for _, when := range []string{"before", "after"} {
+		brokertest.Eventually(t, "the listener is open", connects)
+		if served() {
+			t.Errorf("%s a restart a client without a certificate is served", when)
+		}
+		b.Restart(nil, nil)
+	}
+	set("none")
+	brokertest.Eventually(t, "clients are served again", func() bool { return connects() && served() })
+}
+
 // TestConnectionsOfAListener: each listener has its own limit, within that of all.
 func TestConnectionsOfAListener(t *testing.T) {
 	t.Parallel()
@@ -121,4 +147,26 @@ func TestConnectionsOfAListener(t *testing.T) {
 			t.Errorf("connection %d, at %s: answered %v, want %v", i+1, c.listener, got, c.want)
 		}
 	}
+}
+
+// identityFile writes a certificate of a new authority with its key.
+func identityFile(t *testing.T, dir string, id int32) string {
+	t.Helper()
+	authority, err := certs.New("test", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, err := authority.Issue(id, nil, time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	chain, key, err := keystore.WritePEM(cert)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, string(rune('0'+id))+".pem")
+	if err := os.WriteFile(file, slices.Concat(chain, key), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }

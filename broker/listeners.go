@@ -15,8 +15,8 @@ import (
 	"github.com/belfry-mq/belfry/broker/wire"
 )
 
-// The settings listeners, advertised.listeners and listener.security.protocol.map can be set for a node while it runs. The cluster's
-// metadata keep them, so a start opens the listeners of the file first, and those that were set when it knows the metadata.
+// The settings listeners, advertised.listeners, listener.security.protocol.map and ssl.client.auth can be set for a node while it runs.
+// The cluster's metadata keep them, so a start opens the listeners of the file first, and those that were set when it knows the metadata.
 
 // listenersSet returns the listeners as they are set in an image.
 func (b *Broker) listenersSet(img *metadata.Image) (transport.Listeners, error) {
@@ -199,7 +199,7 @@ func (b *Broker) followListeners(ctx context.Context, c *components) error {
 // listenerSettings returns what is set about the listeners in an image, as one text; "" if nothing is.
 func (b *Broker) listenerSettings(img *metadata.Image) (text string) {
 	own := img.Config(metadata.Resource{Kind: metadata.BrokerResource, Name: strconv.Itoa(int(b.node))})
-	for _, name := range []string{"listeners", "advertised.listeners", "listener.security.protocol.map"} {
+	for _, name := range []string{"listeners", "advertised.listeners", "listener.security.protocol.map", "ssl.client.auth"} {
 		if value, set := own[name]; set {
 			text += name + "=" + value + "\n"
 		}
@@ -219,4 +219,17 @@ func (b *Broker) changeListeners(ctx context.Context, c *components, img *metada
 		err = c.session.Relocate(ctx, endpoints)
 	}
 	return errors.Join(failed, err)
+}
+
+// Unprotected returns the listeners beyond this machine at which clients neither log in nor need a certificate.
+func (b *Broker) Unprotected() []string {
+	r := b.running()
+	if r == nil {
+		return b.listeners.Unprotected()
+	}
+	var now transport.Listeners
+	for _, o := range r.listeners {
+		now.Listen = append(now.Listen, o.Address)
+	}
+	return now.Unprotected()
 }

@@ -220,7 +220,7 @@ func (b *Broker) register(ctx context.Context, c *components, active *membership
 	if err != nil {
 		return err
 	}
-	if names := b.listeners.Unprotected(); len(names) > 0 && !b.values.Enforced() {
+	if names := b.Unprotected(); len(names) > 0 && !b.values.Enforced() {
 		b.log.Warn("every client that can connect to these listeners may read, write and delete everything; set security=on, or restrict access to the network", "listeners", strings.Join(names, ","))
 	}
 	file, previous := b.epochFile(), controller.NoEpoch

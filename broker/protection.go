@@ -81,6 +81,3 @@ func (b *Broker) Authorities() ([]byte, error) {
 	}
 	return os.ReadFile(filepath.Join(SecurityDir(b.values), certs.AuthorityFile))
 }
-
-// Unprotected returns the listeners beyond this machine at which clients neither log in nor need a certificate.
-func (b *Broker) Unprotected() []string { return b.listeners.Unprotected() }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/belfry-mq/belfry/agent/admin"
@@ -22,7 +23,10 @@ const (
 	listenerSetting   = "listeners"
 	advertisedSetting = "advertised.listeners"
 	protocolSetting   = "listener.security.protocol.map"
+	clientAuthSetting = "ssl.client.auth"
 )
+
+var securityProtocols = []string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
 
 // brokerListener is an address where a broker listens.
 type brokerListener struct {
@@ -33,7 +37,8 @@ type brokerListener struct {
 }
 
 type listenerList struct {
-	Listeners []brokerListener `json:"listeners"`
+	Listeners  []brokerListener `json:"listeners"`
+	ClientAuth string           `json:"client_auth,omitempty" doc:"mutual TLS at listeners with SSL: none, requested or required; missing: it stays"`
 }
 
 type brokerIn struct {
@@ -64,9 +69,16 @@ func (s *Server) listeners(c *call, in *brokerIn) (*listenerList, error) {
 	names, addresses := pairs(text[listenerSetting], "://")
 	_, advertised := pairs(text[advertisedSetting], "://")
 	_, protocols := pairs(text[protocolSetting], ":")
-	list := &listenerList{Listeners: []brokerListener{}}
+	list := &listenerList{Listeners: []brokerListener{}, ClientAuth: text[clientAuthSetting]}
+	unmapped := "PLAINTEXT" // see the help of listener.security.protocol.map
+	if text["security"] == "on" {
+		unmapped = "SASL_SSL"
+	}
 	for _, name := range names {
 		l := brokerListener{Name: name, Protocol: strings.ToUpper(cmp.Or(protocols[name], name)), Address: addresses[name]}
+		if !slices.Contains(securityProtocols, l.Protocol) {
+			l.Protocol = unmapped
+		}
 		if advertised[name] != l.Address {
 			l.Advertised = advertised[name]
 		}
@@ -85,7 +97,7 @@ func (l brokerListener) check() error {
 	if l.Name == "" || strings.Trim(strings.ToUpper(l.Name), "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") != "" {
 		return problemOf(badValue, "the name of a listener is %q: want letters, digits and _", l.Name)
 	}
-	if err := oneOf("protocol", l.Protocol, "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"); err != nil {
+	if err := oneOf("protocol", l.Protocol, securityProtocols...); err != nil {
 		return err
 	}
 	for _, address := range []string{l.Address, cmp.Or(l.Advertised, l.Address)} {
@@ -122,6 +134,9 @@ func (s *Server) changeListeners(c *call, in *listenersRequest) (none, error) {
 		}
 		text := strings.Join(all, ",")
 		change.Set[name] = &text
+	}
+	if in.Body.ClientAuth != "" {
+		change.Set[clientAuthSetting] = &in.Body.ClientAuth
 	}
 	return none{}, s.admin.ChangeSettings(c, change)
 }

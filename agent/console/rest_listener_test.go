@@ -44,3 +44,11 @@ func TestListenersOfABroker(t *testing.T) {
 		t.Errorf("none at all: %d %s", status, b)
 	}
 }
+
+func TestListenerWithoutAMappedProtocolHasTheDefault(t *testing.T) {
+	a := startAPI(t, map[string]string{"listeners": "PLAINTEXT://" + port.Addr(t) + ",PUBLIC://" + port.Addr(t)})
+	var got listenerList
+	if a.get("brokers/0/listeners", &got); len(got.Listeners) != 2 || got.Listeners[1].Protocol != "PLAINTEXT" {
+		t.Errorf("the listeners are %+v", got)
+	}
+}

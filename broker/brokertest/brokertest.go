@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -102,7 +103,7 @@ func prepare(t testing.TB, options ...Option) *Broker {
 
 // run starts the broker and waits until it is ready or has ended.
 func (b *Broker) run() error {
-	if b.addr != "" {
+	if b.addr != "" && !strings.HasPrefix(b.settings["listeners"], "PLAINTEXT://"+b.addr+",") {
 		b.settings["listeners"] = "PLAINTEXT://" + b.addr
 	}
 	values, err := config.Defaults().With(b.settings)

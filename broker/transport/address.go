@@ -70,7 +70,9 @@ func ReadListeners(v *config.Values) (l Listeners, err error) {
 		if l.Listen[i].Protocol, err = v.Protocol(l.Listen[i].Name); err != nil {
 			return l, fmt.Errorf("cannot use listeners: %w", err)
 		}
-		l.Listen[i].ClientAuth = v.Listener(l.Listen[i].Name).String("ssl.client.auth")
+		if l.Listen[i].Protocol == TLS { // the others keep their connections when the setting changes
+			l.Listen[i].ClientAuth = v.Listener(l.Listen[i].Name).String("ssl.client.auth")
+		}
 	}
 	if len(l.Listen) == 0 {
 		return l, errors.New("cannot serve without a listener: listeners is empty")

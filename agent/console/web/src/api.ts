@@ -48,10 +48,8 @@ export const changeOwnPassword = (user_passwd: string, new_passwd: string) => pu
 export const instance = (s?: Signal) => get<T.Instance>(base, {}, s)
 export const cluster = (s?: Signal) => get<{ cluster: T.Cluster }>(base + '/management/cluster', {}, s).then((a) => a.cluster)
 
-export const listeners = (broker: string, s?: Signal) =>
-  get<{ listeners: T.Listener[] }>(base + path`/brokers/${broker}/listeners`, {}, s).then((a) => a.listeners)
-export const changeListeners = (broker: string, all: T.Listener[]) =>
-  put<void>(base + path`/brokers/${broker}/listeners`, { listeners: all })
+export const listeners = (broker: string, s?: Signal) => get<T.Listeners>(base + path`/brokers/${broker}/listeners`, {}, s)
+export const changeListeners = (broker: string, all: T.Listeners) => put<void>(base + path`/brokers/${broker}/listeners`, all)
 
 // Topics
 

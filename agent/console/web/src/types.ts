@@ -51,6 +51,11 @@ export interface ConsolePolicy {
 }
 
 /** Where a broker listens. */
+export interface Listeners {
+  listeners: Listener[]
+  client_auth?: string
+}
+
 export interface Listener {
   name: string
   protocol: string

@@ -4,7 +4,7 @@ import { useState } from 'react'
 import { changeListeners, listeners } from '../api.ts'
 import { t } from '../text/index.ts'
 import type { Listener } from '../types.ts'
-import { SaveChanges, Trouble, useChange } from '../ui.tsx'
+import { Field, SaveChanges, Trouble, useChange } from '../ui.tsx'
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 
@@ -25,25 +25,17 @@ export function Listeners({ broker }: { broker: string }) {
       <h2 id="listeners">{t('listeners')}</h2>
       <p className="soft">{t('listeners.means')}</p>
       <Trouble error={error} />
-      {data && <Form key={JSON.stringify(data)} broker={broker} was={data} />}
+      {data && <Form key={JSON.stringify(data)} broker={broker} was={data.listeners} wasAuth={data.client_auth ?? 'none'} />}
     </section>
   )
 }
 
-function Form({ broker, was }: { broker: string; was: Listener[] }) {
+function Form({ broker, was, wasAuth }: { broker: string; was: Listener[]; wasAuth: string }) {
   const [now, setNow] = useState(was)
-  const change = useChange((all: Listener[]) => changeListeners(broker, all))
-  const set = (i: number, part: Partial<Listener>) => setNow(now.map((l, k) => (k === i ? { ...l, ...part } : l)))
-  const text = (i: number, field: 'name' | 'address' | 'advertised_address', label: string) => (
-    <input
-      aria-label={label}
-      required={field !== 'advertised_address'}
-      value={now[i]![field] ?? ''}
-      onChange={(e) => set(i, { [field]: e.target.value })}
-      spellCheck={false}
-      autoComplete="off"
-    />
-  )
+  const [auth, setAuth] = useState(wasAuth)
+  const change = useChange((all: Listener[]) => changeListeners(broker, { listeners: all, ...(auth !== wasAuth && { client_auth: auth }) }))
+  const rows = listenerChanges(was, now)
+  if (auth !== wasAuth) rows.push({ name: t('listeners.mutual'), before: wasAuth, after: auth })
   return (
     <form
       className="editable"
@@ -52,52 +44,88 @@ function Form({ broker, was }: { broker: string; was: Listener[] }) {
         change.mutate(now)
       }}
     >
-      <div className="scroll">
-        <table aria-labelledby="listeners">
-          <thead>
-            <tr>
-              <th scope="col">{t('col.name')}</th>
-              <th scope="col">{t('listeners.protocol')}</th>
-              <th scope="col">{t('listeners.address')}</th>
-              <th scope="col">{t('listeners.advertised')}</th>
-              <th scope="col">
-                <span className="hidden">{t('remove')}</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {now.map((l, i) => (
-              <tr key={i}>
-                <td>{text(i, 'name', t('col.name'))}</td>
-                <td>
-                  <select aria-label={t('listeners.protocol')} value={l.protocol} onChange={(e) => set(i, { protocol: e.target.value })}>
-                    {protocols.map((p) => (
-                      <option key={p}>{p}</option>
-                    ))}
-                  </select>
-                </td>
-                <td>{text(i, 'address', t('listeners.address'))}</td>
-                <td>{text(i, 'advertised_address', t('listeners.advertised'))}</td>
-                <td className="n">
-                  <button type="button" className="quiet" disabled={now.length === 1} onClick={() => setNow(now.filter((_, k) => k !== i))}>
-                    {t('remove')}
-                  </button>
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Rows now={now} setNow={setNow} />
       <button type="button" onClick={() => setNow([...now, { name: 'PUBLIC', protocol: was[0]?.protocol ?? 'SASL_SSL', address: '' }])}>
         {t('listeners.add')}
       </button>
+      {now.some((l) => l.protocol === 'SSL') && (
+        <Field label={t('listeners.mutual')} help={t('listeners.mutual.help')}>
+          {(a) => (
+            <select {...a} value={auth} onChange={(e) => setAuth(e.target.value)}>
+              {['none', 'requested', 'required'].map((v) => (
+                <option key={v}>{v}</option>
+              ))}
+            </select>
+          )}
+        </Field>
+      )}
       <SaveChanges
-        rows={listenerChanges(was, now)}
+        rows={rows}
         may="dms:instance:modify"
         error={change.error}
         busy={change.isPending}
-        onCancel={() => setNow(was)}
+        onCancel={() => {
+          setNow(was)
+          setAuth(wasAuth)
+        }}
       />
     </form>
+  )
+}
+
+function Rows({ now, setNow }: { now: Listener[]; setNow: (all: Listener[]) => void }) {
+  const set = (i: number, part: Partial<Listener>) => setNow(now.map((l, k) => (k === i ? { ...l, ...part } : l)))
+  const text = (i: number, field: 'name' | 'address' | 'advertised_address', label: string) => (
+    <input
+      aria-label={`${label} ${i + 1}`}
+      required={field !== 'advertised_address'}
+      value={now[i]![field] ?? ''}
+      onChange={(e) => set(i, { [field]: e.target.value })}
+      spellCheck={false}
+      autoComplete="off"
+    />
+  )
+  return (
+    <div className="scroll">
+      <table aria-labelledby="listeners">
+        <thead>
+          <tr>
+            <th scope="col">{t('col.name')}</th>
+            <th scope="col">{t('listeners.protocol')}</th>
+            <th scope="col">{t('listeners.address')}</th>
+            <th scope="col">{t('listeners.advertised')}</th>
+            <th scope="col">
+              <span className="hidden">{t('remove')}</span>
+            </th>
+          </tr>
+        </thead>
+        <tbody>
+          {now.map((l, i) => (
+            <tr key={i}>
+              <td>{text(i, 'name', t('col.name'))}</td>
+              <td>
+                <select
+                  aria-label={`${t('listeners.protocol')} ${i + 1}`}
+                  value={l.protocol}
+                  onChange={(e) => set(i, { protocol: e.target.value })}
+                >
+                  {protocols.map((p) => (
+                    <option key={p}>{p}</option>
+                  ))}
+                </select>
+              </td>
+              <td>{text(i, 'address', t('listeners.address'))}</td>
+              <td>{text(i, 'advertised_address', t('listeners.advertised'))}</td>
+              <td className="n">
+                <button type="button" className="quiet" disabled={now.length === 1} onClick={() => setNow(now.filter((_, k) => k !== i))}>
+                  {t('remove')}
+                  <span className="hidden"> {l.name}</span>
+                </button>
+              </td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
   )
 }

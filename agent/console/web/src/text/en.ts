@@ -918,6 +918,9 @@ export default {
   'listeners.protocol': 'Protocol',
   'listeners.address': 'Address',
   'listeners.advertised': 'Clients are told, if another',
+  'listeners.mutual': 'Mutual TLS',
+  'listeners.mutual.help':
+    'For listeners with SSL that have no setting of their own. Unless it is required, clients without a certificate get in as ANONYMOUS.',
   'listeners.add': 'Add listener',
   'event.modifyKafkaListeners': 'Listeners of broker {what} changed',
   'leader.title': 'New leader for partition {partition} of {topic}',

@@ -913,6 +913,8 @@ const zh: Record<keyof typeof en, string> = {
   'listeners.protocol': '协议',
   'listeners.address': '地址',
   'listeners.advertised': '告知客户端的地址（如不同）',
+  'listeners.mutual': '双向 TLS',
+  'listeners.mutual.help': '适用于没有单独设置的 SSL 监听地址。除非设为 required，没有证书的客户端会以 ANONYMOUS 身份接入。',
   'listeners.add': '添加监听地址',
   'event.modifyKafkaListeners': '修改了节点 {what} 的监听地址',
   'leader.title': '为 {topic} 的分区 {partition} 选择新领导者',

@@ -1,7 +1,7 @@
 // Tasks about parameters, tags, disks, the audit log, brokers, alarms and client code.
 import { readFileSync } from 'node:fs'
 import { expect } from 'vitest'
-import { including, markup } from './program.ts'
+import { freeAddress, including, markup } from './program.ts'
 import { expectRefusal, type Tasks } from './session.ts'
 
 export const operationTasks: Tasks = {
@@ -24,6 +24,24 @@ export const operationTasks: Tasks = {
     await u.save()
     await holds('max.connections.per.ip', '1000')
     await holds('message.max.bytes', '10485760')
+  },
+
+  async 'a listener with mutual TLS is opened and closed'(u, c) {
+    const path = 'brokers/2/listeners'
+    const { listeners } = await c.api.get(path)
+    await c.api.send('PUT', path, { listeners, client_auth: 'none' })
+    const address = await freeAddress()
+    await u.go('Brokers', '2')
+    await u.press('Add listener')
+    await u.choose('Protocol 2', 'SSL')
+    await u.type('Address 2', address)
+    await u.choose('Mutual TLS', 'required')
+    await u.inspect('listeners', 'Mutual TLS none required')
+    await u.save()
+    await c.api.has(path, { listeners: including({ name: 'PUBLIC', protocol: 'SSL', address }), client_auth: 'required' })
+    await u.press('Remove PUBLIC')
+    await u.save()
+    await c.api.has(path, { listeners })
   },
 
   async 'a tag is checked, added and removed'(u, c, name) {
