@@ -221,24 +221,29 @@ func (c *Client) CancelMoves(ctx context.Context, topics []string) ([]CancelledM
 	if err != nil {
 		return nil, err
 	}
-	var req kadm.AlterPartitionAssignmentsReq
-	var all []CancelledMove
-	for _, r := range running.Sorted() {
-		if len(topics) == 0 || slices.Contains(topics, r.Topic) {
-			req.CancelAssign(r.Topic, r.Partition)
-			all = append(all, CancelledMove{Topic: r.Topic, Partition: r.Partition})
-		}
-	}
-	if len(all) == 0 {
+	return c.cancel(ctx, slices.DeleteFunc(running.Sorted(), func(r kadm.ListPartitionReassignmentsResponse) bool {
+		return len(topics) > 0 && !slices.Contains(topics, r.Topic)
+	}))
+}
+
+// cancel stops moves. One that has ended since it was listed has no result.
+func (c *Client) cancel(ctx context.Context, moves []kadm.ListPartitionReassignmentsResponse) ([]CancelledMove, error) {
+	if len(moves) == 0 {
 		return nil, nil
+	}
+	var req kadm.AlterPartitionAssignmentsReq
+	for _, m := range moves {
+		req.CancelAssign(m.Topic, m.Partition)
 	}
 	answers, err := c.admin.AlterPartitionAssignments(ctx, req)
 	if err != nil {
 		return nil, err
 	}
-	for i := range all {
-		r := answers[all[i].Topic][all[i].Partition]
-		all[i].Err = Explain(r.Err, r.ErrMessage)
+	var all []CancelledMove
+	for _, m := range moves {
+		if r := answers[m.Topic][m.Partition]; !errors.Is(r.Err, kerr.NoReassignmentInProgress) {
+			all = append(all, CancelledMove{m.Topic, m.Partition, Explain(r.Err, r.ErrMessage)})
+		}
 	}
 	return all, nil
 }
