@@ -77,14 +77,6 @@ func (p *person) become(state func(time.Time) string) (before func(time.Time) st
 	return before
 }
 
-// copyState copies what is on the disk at this moment into an empty directory.
-func copyState(t *testing.T, from, to string) {
-	t.Helper()
-	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // kept is the evaluator's state in memory. Why: a day has many periods, and a disk of this machine may be slow.
 type kept struct {
 	mu   sync.Mutex
@@ -262,7 +254,7 @@ func stormSize() int {
 // a node that is killed while it sends.
 func TestAStormReachesEverybodyOnce(t *testing.T) {
 	notInShort(t)
-	dir, second, many := t.TempDir(), t.TempDir(), stormSize()
+	dir, many := t.TempDir(), stormSize()
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		until := func(state string, d time.Duration) func(time.Time) string {
@@ -290,7 +282,8 @@ func TestAStormReachesEverybodyOnce(t *testing.T) {
 				now.disk = 85
 			}
 			if l.tick(now); minute == 15 { // killed: what is under way is lost with the process
-				copyState(t, dir, second)
+				synctest.Wait() // a copy of files that are being written is no state that a kill could leave
+				second := crash(t, dir)
 				last, _ := state.Load()
 				state = &kept{last: last}
 				var before []func(time.Time) string
