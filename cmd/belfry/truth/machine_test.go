@@ -265,9 +265,13 @@ func (v *verdict) load(r run, readings []reading) {
 	v.compared(metric.BrokerCPUCoreLoad, compared > 0, "no period in which the test could read the load as well")
 }
 
-// tickOf gives the moment at which a page's samples began to be taken: ticks lie on whole
-// periods of the wall clock, and a page comes out within the period after.
-func tickOf(p *page) time.Time { return p.from.Truncate(period) }
+// earliest returns a time before which the samples of a page cannot have been taken: ticks lie on whole periods of the wall clock.
+func (p *page) earliest() time.Time { return p.from.Truncate(period) }
+
+// timely reports whether bracket holds for two pages in a row: both were scraped within their periods, and there is a reading after them.
+func timely(begin, end *page, all []reading) bool {
+	return end.earliest().Sub(begin.earliest()) == period && all[len(all)-1].at.After(end.to)
+}
 
 // bracket gives what the test read just before and just after the time that pages describe,
 // and just after its begin and just before its end: whatever only grows grew by no more than
@@ -290,7 +294,7 @@ func bracket(begin, end *page, all []reading) (outer, inner [2]reading) {
 		}
 		return all[len(all)-1]
 	}
-	return [2]reading{before(tickOf(begin)), after(end.from)}, [2]reading{after(begin.from), before(tickOf(end))}
+	return [2]reading{before(begin.earliest()), after(end.to)}, [2]reading{after(begin.to), before(end.earliest())}
 }
 
 // machine compares everything that the machine itself can tell.
@@ -299,10 +303,10 @@ func (v *verdict) machine(r run, readings []reading) {
 	v.load(r, readings)
 	v.within(metric.BrokerMemoryUsage, r, readings, 4, func(x reading) float64 { return x.memory })
 	v.within(metric.BrokerDiskUsage, r, readings, 1, func(x reading) float64 { return x.disk })
-	outer, inner := bracket(r.pages[0], r.pages[len(r.pages)-1], readings)
+	outer, _ := bracket(r.pages[0], r.pages[len(r.pages)-1], readings)
 	v.processor(r, outer)
 	v.heap(r, outer)
-	v.wire(r, outer, inner)
+	v.wire(r, readings)
 	v.awaits(r, readings)
 }
 
@@ -333,7 +337,7 @@ func (v *verdict) heap(r run, outer [2]reading) {
 }
 
 // wire compares all network bytes of the node. Loopback leads nowhere and is not in them.
-func (v *verdict) wire(r run, outer, inner [2]reading) {
+func (v *verdict) wire(r run, readings []reading) {
 	v.t.Helper()
 	for _, c := range []struct {
 		id metric.ID
@@ -343,10 +347,27 @@ func (v *verdict) wire(r run, outer, inner [2]reading) {
 		{metric.BrokerTotalBytesOutRate, func(x reading) float64 { return x.out }},
 	} {
 		there := len(r.values(c.id)) > 0
-		v.compared(c.id, there == outer[0].outward, fmt.Sprintf("there is %v, an interface that leads out is there %v", there, outer[0].outward))
-		most, least := c.of(outer[1])-c.of(outer[0]), c.of(inner[1])-c.of(inner[0])
-		if got := r.moved(c.id, ""); there && r.whole == "" && (got > most*1.25+64<<10 || got < least*.75-64<<10) {
-			v.t.Errorf("%s adds up to %v bytes, the kernel says %v to %v", c.id, got, least, most)
+		v.compared(c.id, there == readings[0].outward, fmt.Sprintf("there is %v, an interface that leads out is there %v", there, readings[0].outward))
+		v.rate(c.id, r, readings, c.of)
+	}
+}
+
+// rate compares a rate with the kernel's counter, in each period.
+//
+// Why not added up over the periods: the collector divides by the time between its own readings, which on a busy machine is not the length
+// of the period, and other programs read and write in bursts.
+func (v *verdict) rate(id metric.ID, r run, readings []reading, counter func(reading) float64) {
+	v.t.Helper()
+	for i, p := range r.pages[1:] {
+		got, ok := p.value(id, "")
+		if !ok || r.whole != "" || !timely(r.pages[i], p, readings) {
+			continue
+		}
+		outer, inner := bracket(r.pages[i], p, readings)
+		longest, shortest := outer[1].done.Sub(outer[0].at).Seconds(), inner[1].at.Sub(inner[0].done).Seconds()
+		most, least := counter(outer[1])-counter(outer[0]), counter(inner[1])-counter(inner[0])
+		if got*shortest > most || got*longest < least {
+			v.t.Errorf("%s is %v in period %d; the kernel counted %v to %v bytes in %.2f to %.2f s", id, got, p.tick, least, most, shortest, longest)
 		}
 	}
 }
@@ -364,7 +385,7 @@ func (v *verdict) awaits(r run, readings []reading) {
 		compared := 0
 		for i, p := range r.pages[1:] {
 			outer, inner := bracket(r.pages[i], p, readings)
-			if !outer[0].device {
+			if !outer[0].device || !timely(r.pages[i], p, readings) {
 				continue
 			}
 			got, ok := p.value(c.id, "")
@@ -381,7 +402,6 @@ func (v *verdict) awaits(r run, readings []reading) {
 		}
 		v.compared(c.id, compared > 0, "no period to compare")
 	}
-	outer, inner := bracket(r.pages[0], r.pages[len(r.pages)-1], readings)
 	for _, c := range []struct {
 		id metric.ID
 		of func(reading) float64
@@ -391,9 +411,6 @@ func (v *verdict) awaits(r run, readings []reading) {
 	} {
 		there := len(r.values(c.id)) > 0
 		v.compared(c.id, there == readings[0].device, fmt.Sprintf("there is %v, statistics of the device are there %v", there, readings[0].device))
-		most, least := c.of(outer[1])-c.of(outer[0]), c.of(inner[1])-c.of(inner[0])
-		if got := r.moved(c.id, ""); there && r.whole == "" && (got > most*1.25+1<<20 || got < least*.75-1<<20) {
-			v.t.Errorf("%s adds up to %v bytes, the kernel says %v to %v", c.id, got, least, most)
-		}
+		v.rate(c.id, r, readings, c.of)
 	}
 }
