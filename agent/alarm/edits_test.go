@@ -2,11 +2,11 @@ package alarm
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/belfry-mq/belfry/agent/checkpoint"
 	"github.com/belfry-mq/belfry/rules"
@@ -101,14 +101,14 @@ func TestToldRulesAreKept(t *testing.T) {
 	}
 }
 
-// TestOldDeletionsAreForgotten: they would fill the file.
-func TestOldDeletionsAreForgotten(t *testing.T) {
+// TestFormatOfTheFile: it has the fields of an edit and its revision side by side.
+func TestFormatOfTheFile(t *testing.T) {
 	e := editor(t, t.TempDir(), nil)
-	old := time.Now().Add(-keepDeleted - time.Hour)
-	if err := e.Merge(encodeRevisions([]revision{{Edit: rules.Edit{Name: "x", At: old}, Revision: 7, Deleted: true}})); err != nil {
+	if err := e.Create(t.Context(), "own", fieldsOf("broker_disk_usage", "> 1 %"), "ada"); err != nil {
 		t.Fatal(err)
 	}
-	if got := string(e.Share()); got != "[]" && got != "null" {
-		t.Errorf("there is %s", got)
+	var all []map[string]any
+	if err := json.Unmarshal(e.Share(), &all); err != nil || len(all) != 1 || all[0]["name"] != "own" || all[0]["revision"] != 1.0 {
+		t.Errorf("the file has %s, %v", e.Share(), err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/belfry-mq/belfry/agent/audit"
 	"github.com/belfry-mq/belfry/agent/checkpoint"
 	"github.com/belfry-mq/belfry/agent/metric"
+	"github.com/belfry-mq/belfry/agent/replicated"
 	"github.com/belfry-mq/belfry/rules"
 )
 
@@ -43,11 +44,7 @@ type Recorder interface {
 }
 
 // Store keeps the state; checkpoint.File is one.
-type Store interface {
-	Load() ([]byte, error)
-	Save(payload []byte) error
-	SetAside() error
-}
+type Store = replicated.Store
 
 var _ Store = (*checkpoint.File)(nil)
 

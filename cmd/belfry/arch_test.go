@@ -64,6 +64,7 @@ var layers = map[string]int{
 	"agent/gossip":         1,
 	"agent/guard":          1,
 	"agent/history":        1,
+	"agent/replicated":     1,
 	"agent/sampler":        1,
 	"agent/task":           1,
 	"dashboards":           1,
