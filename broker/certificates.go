@@ -35,6 +35,7 @@ type certificates struct {
 	single  map[string]forClients // for those with settings of their own: listener.name.NAME.ssl.*
 	own     *certs.Source         // of the cluster's own authority, with security=on
 	nodes   *transport.Nodes      // likewise
+	uploads uploads               // go before clients
 	mapping *auth.Mapping
 }
 
@@ -50,6 +51,7 @@ func (b *Broker) openCertificates() (err error) {
 	if c.mapping, err = auth.ParseMapping(v.String("ssl.principal.mapping.rules")); err != nil {
 		return fmt.Errorf("cannot use ssl.principal.mapping.rules: %w", err)
 	}
+	c.uploads.changed = make(chan struct{}, 1)
 	if v.Certified() {
 		if err := b.openOwn(); err != nil {
 			return err
@@ -85,33 +87,41 @@ func hasIdentity(v *config.Values) bool {
 }
 
 // openForClients reads the certificates of settings as they hold at a listener.
-func (b *Broker) openForClients(v *config.Values) (c forClients, err error) {
-	identity := certs.Store{Kind: v.String("ssl.keystore.type"), Password: v.String("ssl.keystore.password"), KeyPassword: v.String("ssl.key.password")}
+func (b *Broker) openForClients(v *config.Values) (forClients, error) {
+	if own := b.certificates.own; own != nil && !hasIdentity(v) && !trustsOthers(v) {
+		return forClients{Source: own}, nil
+	}
+	c, file, err := b.clientConfig(v)
+	if err != nil {
+		return forClients{}, err
+	}
+	source, err := certs.Open(c)
+	if err != nil {
+		return forClients{}, fmt.Errorf("cannot use the certificates of this node (ssl.keystore, ssl.truststore, ssl.crl): %w", err)
+	}
+	return forClients{source, file}, nil
+}
+
+// clientConfig returns where settings have the certificates of a listener, and the file as forClients has it.
+func (b *Broker) clientConfig(v *config.Values) (c certs.Config, file string, err error) {
+	c = certs.Config{Revocations: revocations(v), Now: b.now, Log: b.log}
+	c.Identity = certs.Store{Kind: v.String("ssl.keystore.type"), Password: v.String("ssl.keystore.password"), KeyPassword: v.String("ssl.key.password")}
 	switch {
 	case v.Has("ssl.keystore.location"):
-		identity.Files = []string{v.String("ssl.keystore.location")}
-		if c.file, err = filepath.Abs(identity.Files[0]); err != nil {
-			return c, err
+		c.Identity.Files = []string{v.String("ssl.keystore.location")}
+		if file, err = filepath.Abs(c.Identity.Files[0]); err != nil {
+			return c, "", err
 		}
 	case v.Has("ssl.keystore.certificate.chain"):
-		c.file = "ssl.keystore.certificate.chain"
-		identity.Value = []byte(v.String("ssl.keystore.certificate.chain") + "\n" + v.String("ssl.keystore.key"))
-	case b.certificates.own != nil && !trustsOthers(v):
-		c.Source = b.certificates.own
-		return c, nil
+		file = "ssl.keystore.certificate.chain"
+		c.Identity.Value = []byte(v.String("ssl.keystore.certificate.chain") + "\n" + v.String("ssl.keystore.key"))
 	case b.certificates.own != nil:
-		identity = b.ownIdentity()
+		c.Identity = b.ownIdentity()
 	default:
-		return c, errors.New("a listener speaks TLS, and this node has no certificate: set ssl.keystore.location, or security=on, which makes one")
+		return c, "", errors.New("a listener speaks TLS, and this node has no certificate: set ssl.keystore.location, or security=on, which makes one")
 	}
-	trusted, err := b.trusted(v)
-	if err != nil {
-		return c, err
-	}
-	if c.Source, err = certs.Open(certs.Config{Identity: identity, Authorities: trusted, Revocations: revocations(v), Now: b.now, Log: b.log}); err != nil {
-		return c, fmt.Errorf("cannot use the certificates of this node (ssl.keystore, ssl.truststore, ssl.crl): %w", err)
-	}
-	return c, nil
+	c.Authorities, err = b.trusted(v)
+	return c, file, err
 }
 
 // trusted returns the authorities whose certificates clients may have.
@@ -170,10 +180,14 @@ func (b *Broker) openOwn() (err error) {
 	if err != nil {
 		return fmt.Errorf("cannot use the authority of the cluster in %s: %w", file, err)
 	}
-	c := &b.certificates
+	upload, err := b.readUpload()
+	if err != nil {
+		return err
+	}
+	c, others := &b.certificates, trustsOthers(b.values) || len(b.values.ListenersWith("ssl.")) > 0 || len(upload.Authorities) > 0
 	if c.own, err = certs.Open(certs.Config{
 		Identity: b.ownIdentity(), Authorities: certs.Store{Files: []string{file}}, ForNodes: true,
-		Revocations: revocations(b.values), SomeLists: trustsOthers(b.values) || len(b.values.ListenersWith("ssl.")) > 0, Now: b.now, Log: b.log,
+		Revocations: revocations(b.values), SomeLists: others, Now: b.now, Log: b.log,
 	}); err != nil {
 		return fmt.Errorf("cannot use the certificate of this node: %w", err)
 	}
@@ -191,6 +205,11 @@ func (b *Broker) openOwn() (err error) {
 			b.log.Warn("connected to another node without encryption: it has no security yet, or another authority", "address", address, "err", why)
 		}
 	}
+	current, err := b.openUpload(upload)
+	if err != nil {
+		return fmt.Errorf("%w; to start without them, delete uploaded-*.pem in %s", err, SecurityDir(b.values))
+	}
+	c.uploads.current.Store(current)
 	return nil
 }
 
@@ -199,10 +218,13 @@ func (b *Broker) certificatesOf(a transport.Address) transport.Certificates {
 	if b.ofNodes(a.Name) {
 		return b.certificates.own
 	}
+	if b.takesUploads(a) {
+		return replaceable{b.certificates.clients.Source, &b.certificates.uploads}
+	}
 	return b.certificates.at(a.Name).Source
 }
 
-// at returns the certificates that clients see at a listener.
+// at returns the certificates that the settings have for a listener.
 func (c *certificates) at(listener string) forClients {
 	if own := c.single[listener]; own.Source != nil {
 		return own
@@ -242,7 +264,7 @@ func (c *certificates) follow(ctx context.Context) error {
 	for s := range sources {
 		g.Go(func() error { return s.Run(ctx) })
 	}
-	g.Go(func() error { <-ctx.Done(); return nil })
+	g.Go(func() error { return c.uploads.follow(ctx) })
 	return g.Wait()
 }
 

@@ -223,13 +223,18 @@ func (b *Broker) changeListeners(ctx context.Context, c *components, img *metada
 
 // Unprotected returns the listeners beyond this machine at which clients neither log in nor need a certificate.
 func (b *Broker) Unprotected() []string {
+	return transport.Listeners{Listen: b.openListeners()}.Unprotected()
+}
+
+// openListeners returns the listeners as they are now; before the node runs, those of its file.
+func (b *Broker) openListeners() []transport.Address {
 	r := b.running()
 	if r == nil {
-		return b.listeners.Unprotected()
+		return b.listeners.Listen
 	}
-	var now transport.Listeners
+	var all []transport.Address
 	for _, o := range r.listeners {
-		now.Listen = append(now.Listen, o.Address)
+		all = append(all, o.Address)
 	}
-	return now.Unprotected()
+	return all
 }

@@ -100,6 +100,9 @@ type Options struct {
 	Edits  *alarm.Edits // of alarm rules
 	Notify http.Handler // answers Alertmanager's API below /api/v2/
 	Nodes  Nodes
+
+	Receivers AddedReceivers
+	Uploads   Uploads // nil: the brokers are other software
 	// History answers Prometheus' API below /api/v1/; nil: no past values are kept.
 	History http.Handler
 	Pages   http.Handler // the web pages; nil: there are none

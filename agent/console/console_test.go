@@ -95,6 +95,7 @@ func startAPI(t *testing.T, settings map[string]string) *api {
 		InstanceID: b.ClusterID, Instance: func() Instance { return Instance{Name: "test"} },
 		Parameters: []Parameter{{Name: "log.retention.hours", Default: "72"}, {Name: "message.max.bytes", Default: "10485760", Dynamic: true}},
 		Audit:      events, Tasks: tasks, Alarms: noAlarms{edits}, Edits: edits, Notify: http.NotFoundHandler(), Nodes: fewNodes{},
+		Receivers: &fewReceivers{},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -19,13 +19,14 @@ type Node struct {
 
 // Certificate is one that a node uses.
 type Certificate struct {
-	Use       string    `json:"use" doc:"listeners (clients see it), cluster (nodes know each other by it), authority (that signed it), metrics (agent.listen)"`
+	Use       string    `json:"use" doc:"listeners (clients see it), cluster (nodes know each other by it), authority (that signed it), clients (an uploaded authority of theirs), metrics (agent.listen)"`
 	File      string    `json:"file" doc:"or the setting that has it"`
 	Names     []string  `json:"names" doc:"hosts and addresses that it is for"`
 	Subject   string    `json:"subject"`
 	Issuer    string    `json:"issuer"`
 	Listeners []string  `json:"listeners" doc:"at which it is shown"`
 	Expires   time.Time `json:"expires"`
+	Uploaded  bool      `json:"uploaded" doc:"through this API"`
 }
 
 // EventQuery asks a node for events of its audit log.
@@ -48,6 +49,8 @@ func (q EventQuery) In(log *audit.Log) (FoundEvents, error) {
 
 // Nodes are those of the cluster.
 type Nodes interface {
+	// Connected reports whether this node tells the others of changes, or is alone.
+	Connected() bool
 	// Ask returns what each node says, this one first, and why others do not.
 	Ask(ctx context.Context) (all []Node, missing []string)
 	// OtherEvents returns what the other nodes find in their audit logs before ctx ends, and why some do not answer.

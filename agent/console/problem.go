@@ -13,6 +13,7 @@ import (
 
 	"github.com/belfry-mq/belfry/agent/admin"
 	"github.com/belfry-mq/belfry/agent/alarm"
+	"github.com/belfry-mq/belfry/agent/receiver"
 	"github.com/belfry-mq/belfry/agent/task"
 )
 
@@ -80,7 +81,7 @@ func explain(err error) *problem {
 		return cluster.problem()
 	case isNotFound(err):
 		return problemOf(notFound, "%v", err)
-	case errors.As(err, new(*alarm.WrongRuleError)):
+	case errors.As(err, new(*alarm.WrongRuleError)), errors.Is(err, receiver.ErrWrong):
 		return problemOf(badValue, "%v", err)
 	case isConflict(err):
 		return problemOf(conflict, "%v", err)
@@ -95,14 +96,14 @@ func explain(err error) *problem {
 func isNotFound(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.ResourceNotFound) ||
 		errors.As(err, new(*admin.UnknownUserError)) || errors.As(err, new(*admin.NoTopicsError)) || errors.As(err, new(*admin.NoQuotaError)) ||
-		errors.Is(err, task.ErrUnknown) || errors.As(err, new(*alarm.UnknownRuleError))
+		errors.Is(err, task.ErrUnknown) || errors.As(err, new(*alarm.UnknownRuleError)) || errors.Is(err, receiver.ErrUnknown)
 }
 
 func isConflict(err error) bool {
 	return errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, kerr.NonEmptyGroup) || errors.Is(err, kerr.DuplicateResource) ||
 		errors.As(err, new(*admin.UserExistsError)) || errors.As(err, new(*admin.ActiveGroupError)) || errors.As(err, new(*admin.AccessError)) ||
 		errors.Is(err, task.ErrRunning) || errors.As(err, new(*alarm.RuleExistsError)) || errors.As(err, new(*alarm.WrittenRuleError)) ||
-		errors.As(err, new(*alarm.RuleFilesError))
+		errors.As(err, new(*alarm.RuleFilesError)) || errors.Is(err, receiver.ErrConflict) || errors.As(err, new(UploadError))
 }
 
 // isRefusal reports whether the request asks for what the cluster cannot do.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,6 +29,7 @@ type certificateList struct {
 	Certificates []certificateBody `json:"certificates"`
 	Missing      []string          `json:"missing" doc:"which nodes could not be asked"`
 	Authority    bool              `json:"authority" doc:"the cluster has an authority of its own"`
+	Uploaded     bool              `json:"uploaded" doc:"a node uses uploaded certificates"`
 }
 
 // The alarm rules certificate_expires and certificate_expires_soon have the same limits.
@@ -76,7 +78,8 @@ func (s *Server) certificates(c *call, in *page) (*certificateList, error) {
 		"use":     func(a, b certificateBody) int { return strings.Compare(a.Use, b.Use) },
 		"expires": func(a, b certificateBody) int { return a.Expires.Compare(b.Expires) },
 	})
-	return &certificateList{total, shown, append([]string{}, missing...), len(authorities) > 0}, err
+	uploaded := slices.ContainsFunc(all, func(b certificateBody) bool { return b.Uploaded })
+	return &certificateList{total, shown, append([]string{}, missing...), len(authorities) > 0, uploaded}, err
 }
 
 // authorityFile is an answer that is no JSON.

@@ -29,6 +29,7 @@ type receiverBody struct {
 	Failed    *time.Time `json:"failed_at" doc:"the last attempt that failed since then"`
 	Error     string     `json:"error" doc:"why that failed"`
 	Node      string     `json:"node" doc:"at which that failed"`
+	Added     *addedBody `json:"added" doc:"the receiver, if it was added through this API; null: it is one of the nodes' files"`
 }
 
 // add takes in what a node knows of the receiver.
@@ -62,8 +63,8 @@ func (s *Server) receivers(c *call, in *page) (*receiverList, error) {
 		for _, one := range n.Receivers {
 			at := slices.IndexFunc(all, func(b *receiverBody) bool { return b.Name == one.Queue })
 			if at < 0 {
-				_, kind, _ := strings.Cut(one.Receiver, "/")
-				at, all = len(all), append(all, &receiverBody{Name: one.Queue, Kind: kind, To: one.To, State: "unused"})
+				name, kind, _ := strings.Cut(one.Receiver, "/")
+				at, all = len(all), append(all, &receiverBody{Name: one.Queue, Kind: kind, To: one.To, State: "unused", Added: s.findAdded(name)})
 			}
 			all[at].add(n.ID, one)
 		}

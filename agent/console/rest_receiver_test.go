@@ -17,6 +17,7 @@ import (
 type fewNodes struct {
 	all         []Node
 	authorities []byte
+	apart       bool
 }
 
 func (f fewNodes) Ask(context.Context) ([]Node, []string) {
@@ -24,6 +25,7 @@ func (f fewNodes) Ask(context.Context) ([]Node, []string) {
 }
 func (fewNodes) OtherEvents(context.Context, EventQuery) ([]FoundEvents, []string) { return nil, nil }
 
+func (f fewNodes) Connected() bool              { return !f.apart }
 func (f fewNodes) Authorities() ([]byte, error) { return f.authorities, nil }
 func (f fewNodes) TestReceiver(_ context.Context, queue string, everyNode bool) []receiver.Trial {
 	if everyNode {

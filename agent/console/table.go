@@ -6,7 +6,8 @@ import "slices"
 func (s *Server) table() []route {
 	return slices.Concat(
 		allHere(s.sessionRoutes()), allHere(s.oidcRoutes()), allHere(s.accessRoutes()), allHere(s.clusterRoutes()), allHere(s.nodeRoutes()), s.instanceRoutes(), s.topicRoutes(), s.groupRoutes(), s.messageRoutes(), s.produceRoutes(), s.userRoutes(), s.quotaRoutes(),
-		s.configRoutes(), s.listenerRoutes(), s.diskRoutes(), s.alarmRoutes(), s.ruleRoutes(), s.previewRoutes(), s.receiverRoutes(), s.certificateRoutes(), s.sampleRoutes(), s.taskRoutes(), s.auditRoutes(), s.tagRoutes(), s.reassignRoutes(), s.historyRoutes(),
+		s.configRoutes(), s.listenerRoutes(), s.diskRoutes(), s.alarmRoutes(), s.ruleRoutes(), s.previewRoutes(),
+		s.receiverRoutes(), s.addedRoutes(), s.certificateRoutes(), s.uploadRoutes(), s.sampleRoutes(), s.taskRoutes(), s.auditRoutes(), s.tagRoutes(), s.reassignRoutes(), s.historyRoutes(),
 		s.streamRoutes(),
 	)
 }

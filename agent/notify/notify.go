@@ -55,6 +55,7 @@ import (
 
 	"github.com/belfry-mq/belfry/agent/alarm"
 	"github.com/belfry-mq/belfry/agent/checkpoint"
+	"github.com/belfry-mq/belfry/agent/replicated"
 )
 
 // Engine tells about alarms. Sync may be called before and during Run.
@@ -66,6 +67,9 @@ type Engine struct {
 	reloading sync.Mutex        // held while files are read again
 	queues    map[string]*queue // that were ever opened; guarded by reloading
 	changes   chan change
+
+	added  *replicated.Map[addedEntry] // receivers
+	adding sync.Mutex                  // held while one of them changes, so that what was checked is what is kept
 
 	// Where Alertmanager's parts register their own metrics, which are not exported: what became of messages is in Samples.
 	registry *prometheus.Registry // of what lives as long as the engine
@@ -145,6 +149,9 @@ func Open(opts Options, log *slog.Logger) (*Engine, error) {
 	e.onDisk = map[*checkpoint.File][32]byte{}
 	e.ready = sync.OnceFunc(func() { close(e.synced) })
 	e.mu.known, e.mu.held = map[model.Fingerprint]*alarm.Alarm{}, map[model.Fingerprint]alarm.Alarm{}
+	if err := e.openAdded(); err != nil {
+		return nil, err
+	}
 	if err := e.configure(); err != nil {
 		return nil, err
 	}

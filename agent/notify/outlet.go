@@ -46,8 +46,11 @@ type outlet struct {
 
 var _ amnotify.Notifier = (*outlet)(nil)
 
-// open opens the queue.
+// open opens the queue, unless the plan in force has this outlet, too.
 func (o *outlet) open(e *Engine) (err error) {
+	if o.queue != nil {
+		return nil
+	}
 	name := fmt.Sprintf("%s/%s[%d]", o.receiver, o.kind, o.index)
 	h := sha256.Sum256([]byte(name))
 	if o.engine, o.queue = e, e.queues[name]; o.queue != nil {

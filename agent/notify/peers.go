@@ -29,11 +29,12 @@ type Shared interface {
 const (
 	deliveredState = "delivered"
 	silencesState  = "silences"
+	receiversState = "receivers"
 )
 
 // Shared gives the states that the nodes of a cluster tell each other, by name.
 func (e *Engine) Shared() map[string]Shared {
-	return map[string]Shared{deliveredState: deliveries{e}, silencesState: mutes{e}}
+	return map[string]Shared{deliveredState: deliveries{e}, silencesState: mutes{e}, receiversState: e.added}
 }
 
 // maxNotes bounds the deliveries of one queue that are told in a full exchange.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"time"
@@ -12,12 +13,16 @@ import (
 	"github.com/prometheus/alertmanager/config"
 	"github.com/prometheus/alertmanager/dispatch"
 	"github.com/prometheus/alertmanager/template"
+
+	"github.com/belfry-mq/belfry/agent/receiver"
 )
 
-// plan says who is told what, as the settings and the files that they name have it. It never changes: Reload replaces it.
+// plan says who is told what, as the settings, the files that they name and the added receivers have it. It never changes: it is replaced.
 type plan struct {
+	setup     *setup
 	conf      *config.Config
 	tmpl      *template.Template
+	general   []receiver.Added // added receivers that get the alarms whose rule names none
 	route     *dispatch.Route
 	outlets   map[string][]*outlet // receiver name → where its messages go
 	ownGroups map[string]bool      // IDs of the routes without a configured grouping
@@ -35,7 +40,10 @@ func (e *Engine) plan() *plan { return e.present.Load() }
 
 // newPlan makes a plan of a setup. Queues that an earlier plan opened are taken over: a file has one owner.
 func (e *Engine) newPlan(s *setup) (*plan, error) {
-	p := &plan{conf: s.conf, tmpl: s.tmpl, outlets: s.outlets, route: dispatch.NewRoute(s.conf.Route, nil), ownGroups: map[string]bool{}}
+	p := &plan{
+		setup: s, conf: s.conf, tmpl: s.tmpl, outlets: maps.Clone(s.outlets), route: dispatch.NewRoute(s.conf.Route, nil), ownGroups: map[string]bool{},
+	}
+	e.includeAdded(p)
 	p.route.Walk(func(r *dispatch.Route) {
 		p.slow = max(p.slow, r.RouteOpts.GroupInterval, r.RouteOpts.GroupWait)
 		_, p.ownGroups[r.ID()] = r.RouteOpts.GroupBy[groupedByDefault]
@@ -75,6 +83,18 @@ func (e *Engine) Reload(ctx context.Context) error {
 	if next.files, err = digestOf(e.opts, next.conf.Templates); err != nil {
 		return err
 	}
+	if err := e.replacePlan(ctx, next); err != nil {
+		return err
+	}
+	for _, note := range s.notes {
+		e.log.Info("notification settings", "note", note)
+	}
+	e.log.Info("notification files loaded", "receivers", len(next.conf.Receivers))
+	return nil
+}
+
+// replacePlan blocks until Run has put a plan in force.
+func (e *Engine) replacePlan(ctx context.Context, next *plan) error {
 	c := change{plan: next, done: make(chan struct{})}
 	select {
 	case e.changes <- c:
@@ -82,10 +102,6 @@ func (e *Engine) Reload(ctx context.Context) error {
 		return ctx.Err()
 	}
 	<-c.done
-	for _, note := range s.notes {
-		e.log.Info("notification settings", "note", note)
-	}
-	e.log.Info("notification files loaded", "receivers", len(next.conf.Receivers))
 	return nil
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/prometheus/alertmanager/timeinterval"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/model"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/belfry-mq/belfry/agent/checkpoint"
 )
@@ -39,6 +40,14 @@ const (
 // a few seconds at most, and keeps the rest for the next run. It may be called
 // again after it returned.
 func (e *Engine) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return e.added.Run(ctx) })
+	g.Go(func() error { return e.runPlans(ctx) })
+	return g.Wait()
+}
+
+// runPlans runs one plan after the other.
+func (e *Engine) runPlans(ctx context.Context) error {
 	for {
 		next, err := e.run(ctx)
 		if next == nil || err != nil {

@@ -42,7 +42,7 @@ var _ amnotify.Stage = (*ruleStage)(nil)
 var errMuted = errors.New("the end of an alarm waits until it is not muted any longer")
 
 // Exec runs the pipeline once for each receiver. Alerts whose rule names no
-// receivers go where the route says.
+// receivers go where the route says, and to the added receivers.
 //
 // A receiver that was told the begin of an alarm is told its end, too: when that falls into a mute time or a silence, the
 // group keeps the alert and tries again at its next interval. Alertmanager alone would forget it.
@@ -131,8 +131,8 @@ func (e *Engine) inhibitorSettled(ctx context.Context) bool {
 
 func (s *ruleStage) receivers(fp model.Fingerprint, routed string) []string {
 	a, ok := s.engine.knownAlarm(fp)
-	if !ok || len(a.Receivers) == 0 {
-		return s.engine.around(a, []string{routed})
+	if !ok {
+		return []string{routed}
 	}
 	var names []string
 	for _, name := range a.Receivers {
@@ -140,8 +140,8 @@ func (s *ruleStage) receivers(fp model.Fingerprint, routed string) []string {
 			names = append(names, name)
 		}
 	}
-	if len(names) == 0 {
-		names = []string{routed} // better told to somebody than to nobody
+	if len(names) == 0 { // also when this node has none of those that the rule names
+		names = append(s.engine.plan().generalFor(a), routed)
 	}
 	return s.engine.around(a, names)
 }

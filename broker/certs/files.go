@@ -2,6 +2,7 @@ package certs
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -27,6 +28,14 @@ func Replace(path string, content []byte, mode os.FileMode) error {
 		return errors.Join(err, os.Remove(next))
 	}
 	if err := os.Rename(next, path); err != nil {
+		return err
+	}
+	return syncFolder(path)
+}
+
+// Remove deletes a file if it is there, so that it stays away after a power cut.
+func Remove(path string) error {
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return syncFolder(path)

@@ -38,8 +38,8 @@ func (s Store) empty() bool { return len(s.Files) == 0 && len(s.Value) == 0 }
 // LogValue hides the values, which may have a private key, and the passwords.
 func (s Store) LogValue() slog.Value { return slog.AnyValue(s.Files) }
 
-// read returns the content. It reads no file that is larger than the limit.
-func (s Store) read(limit int64) ([]byte, error) {
+// Read returns the content. It reads no file that is larger than the limit.
+func (s Store) Read(limit int64) ([]byte, error) {
 	if len(s.Files) == 0 {
 		return s.Value, nil
 	}
@@ -143,7 +143,7 @@ func (s *Source) Reload() error {
 		if i == 2 {
 			limit = maxRevocations
 		}
-		b, err := store.read(limit)
+		b, err := store.Read(limit)
 		if err != nil {
 			return err
 		}

@@ -130,7 +130,7 @@ func brokersDisksAndTags(t *testing.T) {
 	says(t, "tag list -o json", exitOK, `^{ "tags": \[ { "key": "team", "value": "shop" } \] }$`)
 	says(t, "instance describe", exitOK, "state RUNNING .* secured yes .* tags team=shop")
 	says(t, "instance flavors", exitOK, "kafka.2u4g.cluster 3 30 250 100 300 300000")
-	says(t, "notification receivers", exitOK, `default/webhook\[0\] `)
+	says(t, "receiver list", exitOK, `default/webhook\[0\] `)
 }
 
 func tasksByCommand(t *testing.T) {

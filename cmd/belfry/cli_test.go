@@ -186,6 +186,7 @@ var runsOn = []string{
 	"belfry silence expire", "belfry topic damage accept", "belfry notification resend 5", "belfry notification drop 5", "belfry security revoke", "belfry security rekey",
 	"belfry token", "belfry manager", "belfry instance",
 	"$TASK", "$TOKEN_ID", "$KEY", "belfry certificate authority", // TestManagementCommands runs these
+	"belfry certificate upload", "belfry certificate reset", "on-call", // TestChangesAtOneConsoleReachAllNodes
 	"belfry init", // TestInitWritesAValidFileAndOverwritesNone runs it in an empty folder
 }
 

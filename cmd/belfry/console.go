@@ -259,13 +259,13 @@ func (n *node) instance() console.Instance {
 			own = c.Listeners
 		}
 	}
-	for _, entry := range n.values.List("listeners") {
+	for _, entry := range v.List("listeners") {
 		name, address, _ := strings.Cut(entry, "://")
 		name = strings.ToUpper(name)
 		if a := n.broker.Addr(name); a != nil {
 			address = a.String()
 		}
-		number, _ := n.values.Protocol(name) // the broker has checked it
+		number, _ := v.Protocol(name) // the broker has checked it
 		i.Listeners = append(i.Listeners, console.Listener{
 			Name: name, Protocol: protocols[number], Address: address, Bootstrap: n.broker.Cluster().Addresses(name), Authority: slices.Contains(own, name),
 		})
@@ -278,6 +278,6 @@ func (o *common) consoleOptions(past http.Handler, reach cluster.Options, nodes 
 	return console.Options{
 		Cluster: reach, InstanceID: id, Instance: instance, Parameters: parameters(),
 		Audit: o.audit, Tasks: o.tasks, Alarms: o.alarms, Edits: o.edits, Notify: o.notify.Handler(), Nodes: nodes, Pages: web.Handler(), History: past,
-		Flavors: manager.Flavors(), Versions: releases(),
+		Receivers: o.notify, Flavors: manager.Flavors(), Versions: releases(),
 	}
 }

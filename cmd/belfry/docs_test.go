@@ -55,6 +55,7 @@ var notRun = map[string]string{
 	"belfry manager":             "runs until it is stopped; TestInstanceLife has one",
 	"belfry instance":            "needs a manager; TestInstanceLife has one",
 	"belfry token":               "needs a client that has logged in; TestTokensByCommand has one",
+	"belfry certificate upload":  "needs a key store; TestChangesAtOneConsoleReachAllNodes has one",
 	"belfry topic damage accept": "needs a damaged partition; TestDamageByCommand has one",
 }
 

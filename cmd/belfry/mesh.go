@@ -21,6 +21,7 @@ const (
 	meshService = "AGENT"
 	alarmState  = "alarms"
 	ruleState   = "rules"
+	uploadState = "certificates"
 )
 
 var (

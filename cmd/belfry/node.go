@@ -37,13 +37,14 @@ import (
 // node is one process: a broker with its agent.
 type node struct {
 	agentBase
-	values *config.Values
-	broker *broker.Broker
-	guard  *guard.Guard
-	mesh   *gossip.Mesh                      // leads to the agents of the other nodes; nil: to none
-	active atomic.Pointer[membership.Active] // the controller in the last period; nil before the first
-	sized  atomic.Int64                      // brokers in the cluster when the alarm rules were read; 0: not known then
-	up     chan struct{}                     // closed when the broker is ready, or has ended
+	values  *config.Values
+	broker  *broker.Broker
+	guard   *guard.Guard
+	mesh    *gossip.Mesh // leads to the agents of the other nodes; nil: to none
+	uploads *uploads
+	active  atomic.Pointer[membership.Active] // the controller in the last period; nil before the first
+	sized   atomic.Int64                      // brokers in the cluster when the alarm rules were read; 0: not known then
+	up      chan struct{}                     // closed when the broker is ready, or has ended
 }
 
 // newNode joins both halves. It opens the agent's state and the metrics port, and starts nothing.
@@ -72,6 +73,9 @@ func newNode(v *config.Values, log *slog.Logger) (n *node, err error) {
 	}()
 	n.mesh = mesh
 	if n.common, err = openCommon(v, stateDir(v), id, clusterOfNode(v.List("log.dirs")), inCluster{n.speaker, n.detail, n.brokers, mesh}, alog); err != nil {
+		return nil, err
+	}
+	if n.uploads, err = openUploads(stateDir(v), n.broker, mesh, alog); err != nil {
 		return nil, err
 	}
 	if n.guard, err = n.newGuard(id, alog); err != nil {
@@ -113,7 +117,9 @@ func newNode(v *config.Values, log *slog.Logger) (n *node, err error) {
 		Rules: n.common.rulesInForce, RuleEdits: n.common.edits.Handler(n.common.audit), Notify: changes.HTTP(nodes{&n.agentBase, n}.notifications(), n.common.audit), History: kept.page(),
 	}))
 	if err == nil {
-		n.console = openConsole(v, stateDir(v), n.common.consoleOptions(kept.page(), n.reach(), nodes{&n.agentBase, n}, n.broker.ClusterID, n.instance), alog)
+		o := n.common.consoleOptions(kept.page(), n.reach(), nodes{&n.agentBase, n}, n.broker.ClusterID, n.instance)
+		o.Uploads = n.uploads
+		n.console = openConsole(v, stateDir(v), o, alog)
 	}
 	return n, err
 }
@@ -122,6 +128,7 @@ func newNode(v *config.Values, log *slog.Logger) (n *node, err error) {
 func (n *node) parts() []agent.Part {
 	return append(n.common.parts(n.mesh),
 		agent.Part{Name: "settings", Runner: follower(n.followSettings)},
+		agent.Part{Name: "certificates", Runner: n.uploads.all},
 		agent.Part{Name: "changes", Runner: changes.New(n.broker.Stats(), n.common.audit)})
 }
 

@@ -52,6 +52,7 @@ func (a nodes) own() console.Node {
 	for _, c := range all {
 		one.Certificates = append(one.Certificates, console.Certificate{
 			Use: c.Use, File: c.File, Names: c.Names, Subject: c.Subject, Issuer: c.Issuer, Listeners: c.Listeners, Expires: c.NotAfter,
+			Uploaded: c.Uploaded,
 		})
 	}
 	return one
@@ -83,6 +84,15 @@ func (n *node) serveEvents(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_ = json.NewEncoder(w).Encode(found) // the other node went away
+}
+
+// Connected implements console.Nodes.
+func (a nodes) Connected() bool {
+	if a.node == nil || a.node.mesh != nil {
+		return true
+	}
+	_, clustered := a.node.broker.InterBrokerHost()
+	return !clustered
 }
 
 // Ask implements console.Nodes.

@@ -17,17 +17,9 @@ import (
 )
 
 func notificationCommand(c *client) *cobra.Command {
-	return noun("notification", "See and handle notifications that did not arrive", notificationList(c), notificationReceivers(c),
+	return noun("notification", "See and handle notifications that did not arrive", notificationList(c),
 		notificationAct(c, "resend", "Send given-up notifications again", "sent again"),
 		notificationAct(c, "drop", "Forget given-up notifications", "dropped"))
-}
-
-func notificationReceivers(c *client) *cobra.Command {
-	cmd := &cobra.Command{Use: "receivers", Short: "List the receivers, and whether notifications reach them", Example: "  belfry notification receivers"}
-	return newQuery(cmd, newAPITarget(c, cmd).ask).lists(c, instancePath+"receivers", apiTable{rows: "receivers", warnings: "missing", columns: []apiColumn{
-		{"NAME", "name", nil}, {"TO", "to", nil}, {"STATE", "state", nil}, {"WAITING", "waiting", nil}, {"GIVEN UP", "given_up", nil},
-		{"DELIVERED", "delivered_at", asTime}, {"+FAILED", "failed_at", asTime}, {"+NODE", "node", nil}, {"ERROR", "error", nil},
-	}})
 }
 
 func notificationList(c *client) *cobra.Command {
@@ -138,7 +130,7 @@ func alarmTest(c *client) *cobra.Command {
 				return err
 			}
 			if len(trials) == 0 {
-				return errors.New("no receiver is configured: see notify.webhook.url, notify.email.to, notify.sms.config and notify.config in `belfry config print`")
+				return errors.New("no receiver is configured: add one with `belfry receiver create`, or see notify.webhook.url, notify.email.to, notify.sms.config and notify.config in `belfry config print`")
 			}
 			failed := 0
 			v := view{columns: columns("RECEIVER", node, "RESULT", "SECONDS", "REASON"), body: trials}

@@ -98,7 +98,7 @@ func newProgram() (*cobra.Command, *client) {
 		topicCommand(c), messageCommand(c), groupCommand(c), userCommand(c), aclCommand(c), quotaCommand(c), clusterCommand(c), balanceCommand(c), localCommand(c), contextCommand(c),
 		securityCommand(c), tokenCommand(c), auditCommand(c), managerCommand(), instanceCommand(c),
 		brokerCommand(c), diskCommand(c), tagCommand(c), taskCommand(c), metricCommand(c), policyCommand(c), consoleCommand(c),
-		certificateCommand(c), sampleCommand(c),
+		certificateCommand(c), sampleCommand(c), receiverCommand(c),
 	)
 	return root, c
 }

@@ -25,7 +25,8 @@ const (
 	notifyFolder = "notify"
 	guardFile    = "guard"
 	alarmFile    = "alarms"
-	ruleFile     = "rules" // alarm rules that were changed while the nodes ran
+	ruleFile     = "rules"        // alarm rules that were changed while the nodes ran
+	uploadFile   = "certificates" // that were uploaded
 	clusterFile  = "cluster"
 
 	historyFolder = "history"
@@ -94,7 +95,7 @@ func setStateApart(dir, old, watched string, log *slog.Logger) error {
 	if err := os.Mkdir(apart, 0o700); err != nil {
 		return fmt.Errorf("cannot set the agent's state of cluster %q apart: %w", old, err)
 	}
-	for _, name := range []string{guardFile, tasksFolder, notifyFolder, auditFolder, historyFolder, ruleFile, alarmFile, clusterFile} {
+	for _, name := range []string{guardFile, tasksFolder, notifyFolder, auditFolder, historyFolder, ruleFile, uploadFile, alarmFile, clusterFile} {
 		if err := os.Rename(filepath.Join(dir, name), filepath.Join(apart, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("cannot set the agent's state of cluster %q apart: %w", old, err)
 		}

@@ -232,13 +232,18 @@ export const receivers = async ({ limit, offset, search, sort }: View, s?: Signa
   return { total: a.total, rows: a.receivers, missing: a.missing }
 }
 export const testReceiver = (test: { name: string; every_node: boolean }) => post<{ trials: T.Trial[] }>(base + '/receivers/test', test)
+export const addReceiver = (x: T.ReceiverSettings & { name: string }) => post<T.AddedReceiver>(base + '/receivers', x)
+export const changeReceiver = (name: string, x: T.ReceiverSettings) => put<T.AddedReceiver>(base + path`/receivers/${name}`, x)
+export const deleteReceiver = (name: string) => remove<void>(base + path`/receivers/${name}`)
+export const uploadCertificates = (stores: Record<string, string>) => put<void>(base + '/certificates/uploaded', stores)
+export const deleteUploadedCertificates = () => remove<void>(base + '/certificates/uploaded')
 export const certificates = async ({ limit, offset, search, sort }: View, s?: Signal) => {
-  const a = await get<{ total: number; certificates: T.Certificate[]; missing: string[]; authority: boolean }>(
+  const a = await get<{ total: number; certificates: T.Certificate[]; missing: string[]; authority: boolean; uploaded: boolean }>(
     base + '/certificates',
     { limit, offset, search, sort },
     s,
   )
-  return { total: a.total, rows: a.certificates, missing: a.missing, authority: a.authority }
+  return { total: a.total, rows: a.certificates, missing: a.missing, authority: a.authority, uploaded: a.uploaded }
 }
 export const authorityLink = (format: 'pem' | 'jks') => base + '/certificates/authority?format=' + format
 export const sampleCode = (about: Query, s?: Signal) => get<T.Samples>(base + '/sample-code', about, s)

@@ -15,3 +15,5 @@ export function hex(data: Uint8Array, lines = 64): string {
   }
   return out.join('\n')
 }
+
+export const toBase64 = (data: Uint8Array): string => btoa(Array.from(data, (b) => String.fromCharCode(b)).join(''))

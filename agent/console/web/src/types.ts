@@ -361,7 +361,26 @@ export interface Receiver {
   failed_at: string | null
   error: string // why that failed
   node: string // at which
+  added: AddedReceiver | null // null: it is one of the nodes' files
 }
+
+export type ReceiverKind = 'webhook' | 'email' | 'sms'
+
+/** A receiver that was added through the API. Each kind has only its own fields. */
+export interface AddedReceiver {
+  name: string
+  kind: ReceiverKind
+  min_severity?: 'critical' | 'major' | 'minor' | 'info'
+  only_named?: boolean
+  to?: string[]
+  from?: string
+  smarthost?: string
+  tls?: string
+  username?: string
+}
+
+/** What is sent of it: with its secrets. */
+export type ReceiverSettings = Omit<AddedReceiver, 'name'> & { url?: string; token?: string; password?: string; gateway?: string }
 
 /** What became of a test message. */
 export interface Trial {
@@ -375,7 +394,8 @@ export interface Trial {
 
 export interface Certificate {
   node: string
-  use: 'listeners' | 'cluster' | 'authority' | 'metrics'
+  use: 'listeners' | 'cluster' | 'authority' | 'clients' | 'metrics'
+  uploaded: boolean
   file: string
   names: string[]
   subject: string

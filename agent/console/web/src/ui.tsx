@@ -99,8 +99,9 @@ export function Dialog({ title, onClose, children }: { title: string; onClose: (
     }
     return () => d?.close()
   }, [])
+  // Why the target is looked at: a field for files has the same event when its window is closed without a new choice.
   return (
-    <dialog ref={dialog} aria-labelledby={id} onCancel={onClose}>
+    <dialog ref={dialog} aria-labelledby={id} onCancel={(e) => e.target === e.currentTarget && onClose()}>
       <div className="head">
         <h2 id={id}>{title}</h2>
         <button type="button" className="quiet" onClick={onClose}>

@@ -20,7 +20,7 @@ const sources = readdirSync('src', { recursive: true, encoding: 'utf8' }).filter
 test('every text is used', () => {
   const code = sources.map((f) => readFileSync('src/' + f, 'utf8')).join('\n')
   const made =
-    /^(alarm|do|event|task|metric|standing|severity|range|messages|reset|scope|tab|unit|access|level|audit|frame\.theme|group|rule\.agg|rule\.on|receivers|certificates\.for|certificates\.how|connect|status)\./
+    /^(alarm|do|event|task|metric|standing|severity|range|messages|reset|scope|tab|unit|access|level|audit|frame\.theme|group|rule\.agg|rule\.on|receivers|receiver\.kind|upload|certificates\.for|certificates\.how|connect|status)\./
   const unused = keys.filter((key) => !code.includes(`'${key}'`) && !code.includes(`"${key}"`) && !made.test(key))
   expect(unused).toEqual([])
 })

@@ -1,12 +1,13 @@
 // The certificates of all nodes: what each is for, when it expires, and how to replace it.
 import { useState } from 'react'
-import { authorityLink, certificates } from '../api.ts'
+import { authorityLink, certificates, deleteUploadedCertificates } from '../api.ts'
 import { when } from '../format.ts'
 import { Table } from '../table.tsx'
 import { t } from '../text/index.ts'
 import type { Certificate } from '../types.ts'
-import { Code, Copy, Dialog, Head, useTitle } from '../ui.tsx'
+import { Act, Code, Confirm, Copy, Dialog, Head, useTitle } from '../ui.tsx'
 import { useAddress } from '../url.ts'
+import { UploadDialog } from './upload.tsx'
 
 const idOf = (c: Certificate) => [c.node, c.use, c.file].join(' ')
 
@@ -40,7 +41,7 @@ function Replace({ of: c, onClose }: { of: Certificate; onClose: () => void }) {
           <dt>{t('certificates.issuer')}</dt>
           <dd>{c.issuer}</dd>
         </dl>
-        <Code text={t(`certificates.how.${c.use}`, { file: c.file })} />
+        <Code text={t(c.uploaded || c.use === 'clients' ? 'certificates.how.uploaded' : `certificates.how.${c.use}`, { file: c.file })} />
         {c.use === 'cluster' && (
           <>
             <pre tabIndex={0} aria-label={t('command')}>
@@ -56,14 +57,47 @@ function Replace({ of: c, onClose }: { of: Certificate; onClose: () => void }) {
   )
 }
 
+/** Uploads certificates, and deletes them again. */
+function Uploads({ uploaded }: { uploaded: boolean }) {
+  const [open, setOpen] = useState<'upload' | 'delete'>()
+  const close = () => setOpen(undefined)
+  const may = 'dms:instance:modifyCertificates'
+  return (
+    <div className="row">
+      {uploaded && (
+        <Act may={may} onClick={() => setOpen('delete')}>
+          {t('upload.delete.ask')}
+        </Act>
+      )}
+      <Act may={may} kind="go" onClick={() => setOpen('upload')}>
+        {t('upload.ask')}
+      </Act>
+      {open === 'upload' && <UploadDialog onClose={close} />}
+      {open === 'delete' && (
+        <Confirm
+          title={t('upload.delete')}
+          name="reset"
+          what="confirm.word"
+          act={t('delete')}
+          may={may}
+          change={deleteUploadedCertificates}
+          onClose={close}
+        >
+          <p>{t('upload.delete.means')}</p>
+        </Confirm>
+      )}
+    </div>
+  )
+}
+
 export function Certificates() {
   useTitle(t('nav.certificates'))
   const { params, set } = useAddress()
-  const [more, setMore] = useState<{ missing: string[]; authority: boolean; rows: Certificate[] }>()
+  const [more, setMore] = useState<{ missing: string[]; authority: boolean; uploaded: boolean; rows: Certificate[] }>()
   const open = more?.rows.find((c) => idOf(c) === params.get('replace'))
   return (
     <>
-      <Head title={t('nav.certificates')} />
+      <Head title={t('nav.certificates')} side={more?.authority && <Uploads uploaded={more.uploaded} />} />
       {more?.authority && (
         <section aria-labelledby="authority">
           <h2 id="authority">{t('certificates.authority')}</h2>
@@ -89,11 +123,20 @@ export function Certificates() {
             setMore(page)
             return page
           }}
+          every={5000}
           id={idOf}
           empty={t('certificates.none')}
           columns={[
             { title: t('col.node'), sort: 'node', cell: (c) => c.node || '–' },
-            { title: t('certificates.use'), sort: 'use', cell: (c) => t(`certificates.for.${c.use}`) },
+            {
+              title: t('certificates.use'),
+              sort: 'use',
+              cell: (c) => (
+                <>
+                  {t(`certificates.for.${c.use}`)} {c.uploaded && <small>{t('upload.done')}</small>}
+                </>
+              ),
+            },
             { title: t('certificates.names'), wide: true, cell: (c) => c.names.join(', ') || c.subject },
             { title: t('certificates.listeners'), wide: true, cell: (c) => c.listeners.join(', ') },
             { title: t('certificates.expires'), sort: 'expires', cell: (c) => <Expiry of={c} /> },

@@ -26,11 +26,12 @@ interface Props {
   topic: string
   partitions: number
   before?: { partition: number; offset: string } // the first message that stays
+  all?: boolean // it begins with all messages chosen
   onClose: () => void
 }
 
-export function DeleteMessages({ topic, partitions, before, onClose }: Props) {
-  const [kind, setKind] = useState<Kind>(before ? 'offset' : 'time')
+export function DeleteMessages({ topic, partitions, before, all, onClose }: Props) {
+  const [kind, setKind] = useState<Kind>(all ? 'all' : before ? 'offset' : 'time')
   const [value, setValue] = useState(before?.offset ?? exact(new Date(Date.now() - 86400000)))
   const [partition, setPartition] = useState(before?.partition ?? -1)
   const [typed, setTyped] = useState('')
@@ -99,7 +100,13 @@ export function DeleteMessages({ topic, partitions, before, onClose }: Props) {
           <span>
             {t('confirm.topic')} <b>{topic}</b>
           </span>
-          <input value={typed} onChange={(e) => setTyped(e.target.value)} autoComplete="off" spellCheck={false} />
+          <input
+            data-first={all || undefined}
+            value={typed}
+            onChange={(e) => setTyped(e.target.value)}
+            autoComplete="off"
+            spellCheck={false}
+          />
         </label>
         <div className="row">
           <Act may="dms:message:delete" kind="danger" submit busy={change.isPending} why={why}>

@@ -32,7 +32,8 @@ const known = (offset: Int) => (offset < 0 ? none : String(offset))
 
 export function Partitions({ name, detail }: TabProps) {
   const range = useRange()
-  const [deletes, setDeletes] = useState(false)
+  const [deletes, setDeletes] = useState<'ask' | 'all'>()
+  const { forbids } = useMe()
   const back = useChange(leaders)
   const lost = astray(detail.partitions)
   const of = { kafka_topics: name }
@@ -80,12 +81,24 @@ export function Partitions({ name, detail }: TabProps) {
                 {t('leader.back', { n: lost })}
               </Act>
             )}
-            <Act may="dms:message:delete" onClick={() => setDeletes(true)}>
+            <Act may="dms:message:delete" onClick={() => setDeletes('ask')}>
               {t('deletemessages.ask')}
             </Act>
+            {!forbids('dms:message:delete') && ( // the button beside it says why not
+              <Act may="dms:message:delete" onClick={() => setDeletes('all')}>
+                {t('deletemessages.empty')}
+              </Act>
+            )}
           </div>
         </div>
-        {deletes && <DeleteMessages topic={name} partitions={detail.partitions.length} onClose={() => setDeletes(false)} />}
+        {deletes && (
+          <DeleteMessages
+            topic={name}
+            partitions={detail.partitions.length}
+            all={deletes === 'all'}
+            onClose={() => setDeletes(undefined)}
+          />
+        )}
         <Trouble error={back.error} />
         <List topic={name} />
       </section>

@@ -129,7 +129,7 @@ export function ResetDialog({
           <span>
             {t('confirm.group')} <b>{name}</b>
           </span>
-          <input value={typed} onChange={(e) => setTyped(e.target.value)} autoComplete="off" spellCheck={false} />
+          <input data-first value={typed} onChange={(e) => setTyped(e.target.value)} autoComplete="off" spellCheck={false} />
         </label>
         <div className="row">
           <Act may="dms:group:reset" kind="danger" submit busy={change.isPending} why={why}>

@@ -5,14 +5,14 @@ import type { Mouse } from './driver.ts'
 import { password } from './program.ts'
 
 type Step = (u: Mouse) => Promise<unknown>
-type Action = 'go' | 'follow' | 'press' | 'type' | 'choose' | 'submit' | 'confirm' | 'sees'
+type Action = 'go' | 'follow' | 'press' | 'type' | 'submit' | 'confirm' | 'sees'
 const step =
   <A extends Action>(action: A) =>
   (...args: Parameters<Mouse[A]>): Step =>
   (u) =>
     Reflect.apply(u[action], u, args)
 const [go, follow, press, type] = [step('go'), step('follow'), step('press'), step('type')]
-const [choose, submit, confirm, sees] = [step('choose'), step('submit'), step('confirm'), step('sees')]
+const [submit, confirm, sees] = [step('submit'), step('confirm'), step('sees')]
 const save: Step = (u) => u.save()
 const enter: Step = (u) => u.page.keyboard.press('Enter')
 const topic = go('Topics', 'usual')
@@ -30,17 +30,9 @@ const tasks: [string, number, ...Step[]][] = [
   ['see the groups of a topic', 3, topic, follow('Groups'), sees('usual no members')],
   ['see the lag of groups', 1, go('Consumer groups'), sees('usual no members 1')],
   ['see the lag by partition', 2, group, (u) => u.rows('Partitions', [/10 11 1$/])],
-  ['reset a group to the start', 5, group, press('Reset offsets…'), confirm('usual', /^Reset \d/)],
+  ['reset a group to the start', 4, group, press('Reset offsets…'), confirm('usual', /^Reset \d/)],
   ['delete a group', 4, group, press('Delete…'), confirm('usual')],
-  [
-    'empty a topic',
-    7,
-    go('Topics'),
-    follow('1', 'usual'),
-    press('Delete messages…'),
-    choose('Messages', 'All'),
-    confirm('usual', /^Delete \d/),
-  ],
+  ['empty a topic', 4, go('Topics'), follow('1', 'usual'), press('Empty…'), confirm('usual', /^Delete \d/)],
   ['change the retention', 5, topic, follow('Settings'), type('Retention, hours', '48'), save],
   ['add partitions', 5, topic, follow('Settings'), type('Partitions', '2'), save],
   ['delete a topic', 4, topic, press('Delete…'), confirm('usual')],

@@ -14,6 +14,7 @@ const rulesOff = ['broker_cpu_core_load', 'broker_cpu_usage', 'broker_memory_usa
 
 export class Cluster extends Program {
   readonly notifications: string[] = []
+  webhook = '' // the URL that takes them
   nodes: ReturnType<Program['start']>[] = []
   link = '' // of the first sign-in at node 1, whose console the browser shows
   own!: Api // of node 1: its tasks, audit log and users of the console
@@ -30,6 +31,7 @@ export class Cluster extends Program {
 
   async up() {
     await once(this.receiver.listen(0, '127.0.0.1'), 'listening')
+    this.webhook = `http://127.0.0.1:${(this.receiver.address() as AddressInfo).port}`
     const token = randomBytes(24).toString('hex')
     const voters = await Promise.all(ids.map(freeAddress))
     const consoles = await Promise.all(ids.map(freeAddress))
@@ -49,7 +51,7 @@ export class Cluster extends Program {
         'agent.period': '2s',
         'alarm.rules': this.file('rules.yaml', JSON.stringify({ rules: rulesOff.map((name) => ({ name, enabled: false })) })),
         'alarm.topic.backlog.limit': 10000,
-        'notify.webhook.url': `http://127.0.0.1:${(this.receiver.address() as AddressInfo).port}/`,
+        'notify.webhook.url': this.webhook,
         storage_capacity: '1GB',
         'storage.reserve.bytes': '1MB',
         'auto.leader.rebalance.enable': false, // a task does that
@@ -80,8 +82,7 @@ export class Cluster extends Program {
   }
 }
 
-// Why in the future: a producer counts its delivery timeout from the time of a message. Brokers take up to an hour.
-const firstMessage = Math.floor(Date.now() / 60000 + 50) * 60000
+const firstMessage = Math.floor(Date.now() / 60000 - 10) * 60000
 
 /** The time of the message with this offset. */
 export const timeOf = (offset: number) => firstMessage + offset * 1000

@@ -76,6 +76,12 @@ export abstract class Driver {
     await this.find('table', 'What changes').waitFor({ state: 'detached' })
   }
 
+  /** Chooses files in a field. The window for that is the system's. */
+  async attach(name: Name, files: string[]) {
+    const [chooser] = await Promise.all([this.page.waitForEvent('filechooser'), this.activate(this.page.getByLabel(name), 'Space')])
+    await chooser.setFiles(files)
+  }
+
   async download(name: Name): Promise<Buffer> {
     const [file] = await Promise.all([this.page.waitForEvent('download'), this.follow(name)])
     return readFileSync(await file.path())

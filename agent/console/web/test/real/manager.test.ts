@@ -144,3 +144,16 @@ test('a read-only user can neither create, restart nor delete a cluster', async 
     expect((await u.page.request.post(`${instances}/${other}/topics`, { data: { id: 'orders' } })).status()).toBe(403)
   })
 })
+
+test('the flavor goes up by mouse and down by keyboard', async () => {
+  const { instance_id: id } = await api.send('POST', instances, { name: 'sized', broker_num: 3, product_id: 'kafka.2u4g.cluster' })
+  await runs(id)
+  for (const [way, Driver] of drivers)
+    await admin(Driver, `/instances/${id}/instance`, async (u) => {
+      const specification = way === 'mouse' ? 'kafka.4u8g.cluster' : 'kafka.2u4g.cluster'
+      expectRefusal(u, 503) // the page goes on asking while brokers restart
+      await u.choose('Flavor', specification)
+      await u.save()
+      await runs(id, { specification })
+    })
+})

@@ -44,6 +44,19 @@ export const operationTasks: Tasks = {
     await c.api.has(path, { listeners })
   },
 
+  async 'a scheduled move is cancelled'(u, c, name) {
+    await c.topic(name)
+    const { job_id } = await c.own.send('POST', 'reassign', {
+      reassignments: [{ topic: name, brokers: [1], replication_factor: 1 }],
+      is_schedule: true,
+      execute_at: Date.now() + 3600_000,
+    })
+    await u.go('Tasks')
+    await u.press('Cancel', name)
+    await u.sees(`${name} cancelled`)
+    await c.own.has(`tasks/${job_id}`, { tasks: [{ status: 'CANCELLED' }] })
+  },
+
   async 'a tag is checked, added and removed'(u, c, name) {
     await u.go('Tags')
     await u.type('Key', name)
@@ -151,6 +164,58 @@ export const operationTasks: Tasks = {
     await u.press('Test all')
     await u.inspect('receivers', /(Node \d: \S+ took the test message.*){3}/)
     expect(c.notifications.filter((body) => /"alertname":"[^"]*test/i.test(body))).toHaveLength(3)
+  },
+
+  async 'a receiver is added, tested, changed and deleted'(u, c, name) {
+    await u.go('Alarms', 'Receivers')
+    await u.press('New receiver')
+    await u.type('Name', name)
+    await u.choose('Kind', 'Text message')
+    await u.choose('Begin with the settings for', 'Twilio')
+    expect(await u.find('textbox', /^Settings of the gateway/).inputValue()).toContain('preset: twilio')
+    await u.choose('Kind', 'E-mail')
+    await u.inspect('newreceiver', 'Mail server and port')
+    await u.choose('Kind', 'Webhook')
+    await u.type('URL', `${c.webhook}/${name}`)
+    await u.choose('Lowest severity', 'Critical')
+    await u.submit('Create receiver')
+    await c.api.has(`receivers/${name}`, { kind: 'webhook', min_severity: 'critical' })
+    await u.press('Change…', name)
+    await u.toggle('Only alarms of rules that name it')
+    await u.submit('Save')
+    await c.api.has(`receivers/${name}`, { only_named: true, min_severity: 'critical' })
+    await u.press('Test', name)
+    await u.inspect('addedreceiver', `${name}/webhook[0] took the test message`)
+    expect(c.notifications.filter((body) => body.includes(`"receiver":"${name}"`) && body.includes('"alertname":"test"'))).toHaveLength(1)
+    await u.press('Delete…', name)
+    await u.confirm(name)
+    await c.api.has('receivers', { total: 1 })
+  },
+
+  async 'certificates are uploaded for a listener of clients, and deleted'(u, c, name) {
+    await c.run(`security node --set log.dirs=other-${name} --id 1 --host ${name}.example --out own-${name}`)
+    const upload = async () => {
+      await u.attach(/^Key store/, [`${c.dir}/own-${name}/node.pem`, `${c.dir}/own-${name}/node-key.pem`])
+      await u.press('Upload')
+    }
+    await u.go('Certificates')
+    await u.press('Upload your own…')
+    expectRefusal(u, 409)
+    await upload()
+    await u.inspect('upload', 'first add a listener with TLS for clients')
+    const path = 'brokers/1/listeners'
+    const { listeners } = await c.api.get(path)
+    await c.api.send('PUT', path, { listeners: [...listeners, { name: 'PUBLIC', protocol: 'SASL_SSL', address: await freeAddress() }] })
+    await c.own.has('certificates', { certificates: including({ node: '1', listeners: expect.arrayContaining(['PUBLIC']) }) })
+    await upload()
+    const own = { uploaded: true, names: expect.arrayContaining([`${name}.example`]) }
+    for (const more of [{ node: '1', listeners: ['PUBLIC'] }, { node: '3' }])
+      await c.api.has('certificates', { certificates: including({ ...own, ...more }) })
+    await u.inspect('uploaded', 'clients uploaded')
+    await u.press('Delete uploaded…')
+    await u.confirm('reset')
+    await c.api.has('certificates', { uploaded: false })
+    await c.api.send('PUT', path, { listeners })
   },
 
   async 'client code has the addresses and the security of the cluster'(u, c, name) {

@@ -20,7 +20,8 @@ const pages: [[string, ...string[]], ...(string | RegExp)[]][] = [
   [['Flow control'], 'New limit'],
   [['Alarms', 'Rules'], 'New rule'],
   [['Alarms', 'Rules', 'broker_alive'], 'Save'],
-  [['Alarms', 'Receivers'], 'Test all'],
+  [['Alarms', 'Receivers'], 'Test all', 'New receiver'],
+  [['Certificates'], 'Upload your own…'],
 ]
 
 export async function refusedByPages(u: Driver) {
