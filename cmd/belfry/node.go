@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -111,17 +112,25 @@ func newNode(v *config.Values, log *slog.Logger) (n *node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = n.openPort(v, agent.Handler(agent.Endpoints{
+	return n, n.openPorts(metrics, kept.page(), alog)
+}
+
+// openPorts opens the agent's port and the console. past answers queries of the history.
+func (n *node) openPorts(metrics, past http.Handler, log *slog.Logger) error {
+	all := nodes{&n.agentBase, n}
+	err := n.openPort(n.values, agent.Handler(agent.Endpoints{
 		Metrics: metrics, Health: n.agent.Stalled, Ready: n.unready,
 		SafeToStop: safetyPage(n.reach(), int32(n.broker.Node())), Alarms: n.common.known(n.broker.ClusterID),
-		Rules: n.common.rulesInForce, RuleEdits: n.common.edits.Handler(n.common.audit), Notify: changes.HTTP(nodes{&n.agentBase, n}.notifications(), n.common.audit), History: kept.page(),
+		Rules: n.common.rulesInForce, RuleEdits: n.common.edits.Handler(n.common.audit), Notify: changes.HTTP(all.notifications(), n.common.audit),
+		History: past,
 	}))
-	if err == nil {
-		o := n.common.consoleOptions(kept.page(), n.reach(), nodes{&n.agentBase, n}, n.broker.ClusterID, n.instance)
-		o.Uploads = n.uploads
-		n.console = openConsole(v, stateDir(v), o, alog)
+	if err != nil {
+		return err
 	}
-	return n, err
+	o := n.common.consoleOptions(past, n.reach(), all, n.broker.ClusterID, n.instance)
+	o.Uploads = n.uploads
+	n.console = openConsole(n.values, stateDir(n.values), o, log)
+	return nil
 }
 
 // parts are what runs beside the agent of a node.
