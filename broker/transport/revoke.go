@@ -9,13 +9,19 @@ import (
 
 // socket is a connection below TLS. Once its other end has proved to be a node, Revoke can close it.
 type socket struct {
-	coalescing
+	readingAhead
 	nodes *Nodes // nil: the listener has only clients
 
 	// Guarded by nodes.mu.
 	node   int32
 	cert   *x509.Certificate
 	closed bool
+}
+
+func newSocket(conn net.Conn, nodes *Nodes) *socket {
+	s := &socket{nodes: nodes}
+	s.Conn = conn
+	return s
 }
 
 // Close implements net.Conn.
@@ -41,7 +47,7 @@ func (l socketListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &socket{coalescing: coalescing{Conn: conn}, nodes: l.nodes}, nil
+	return newSocket(conn, l.nodes), nil
 }
 
 // admit notes that the other end of a connection is a node.

@@ -146,7 +146,7 @@ func (n *Nodes) Dial(ctx context.Context, address string, id int32) (net.Conn, e
 }
 
 func (n *Nodes) secure(ctx context.Context, conn net.Conn, address string, id int32) (net.Conn, error) {
-	conn = &socket{coalescing: coalescing{Conn: conn}, nodes: n}
+	conn = newSocket(conn, n)
 	return secure(ctx, conn, address, n.Certificates.ClientConfig("", false), func(s tls.ConnectionState) error { return n.check(conn, s, id) })
 }
 

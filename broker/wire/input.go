@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
 	"sync"
@@ -19,6 +20,7 @@ type input struct {
 	nc      net.Conn
 	raw     syscall.RawConn // nil: not a socket
 	greets  greeter         // nil: it has made the TLS handshake, or makes none
+	below   readAhead       // nil: the connection has no TLS
 	receive func(fd uintptr) bool
 
 	buf   *[inputSize]byte
@@ -32,7 +34,13 @@ func (in *input) init(nc net.Conn) {
 	in.nc, in.raw = nc, rawOf(nc)
 	in.greets, _ = nc.(greeter)
 	in.receive = in.tryReceive
+	if secured, ok := nc.(*tls.Conn); ok {
+		in.below, _ = secured.NetConn().(readAhead)
+	}
 }
+
+// readAhead is the connection below TLS. It reads the records of a request together when it knows the size before.
+type readAhead interface{ ExpectRead(n int) }
 
 // greeter is a connection by TLS.
 type greeter interface{ Handshake() error }
@@ -150,6 +158,10 @@ func (in *input) readFull(b []byte) error {
 	}
 	if n == len(b) {
 		return nil
+	}
+	if in.below != nil {
+		in.below.ExpectRead(len(b) - n)
+		defer in.below.ExpectRead(0) // TLS may have had a part of them already
 	}
 	_, err := io.ReadFull(in.nc, b[n:])
 	return err
