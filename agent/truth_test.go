@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"math"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -37,14 +36,15 @@ import (
 
 // ledger keeps all snapshots, so that rates can be added up again.
 type ledger struct {
-	mu  sync.Mutex
-	all []*metric.Snapshot
+	mu       sync.Mutex
+	all      []*metric.Snapshot
+	received []time.Time // of each
 }
 
 func (l *ledger) Receive(_ context.Context, s *metric.Snapshot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.all = append(l.all, s)
+	l.all, l.received = append(l.all, s), append(l.received, time.Now())
 }
 
 func (l *ledger) snapshots() []*metric.Snapshot {
@@ -61,15 +61,17 @@ func (l *ledger) last() *metric.Snapshot {
 	return all[len(all)-1]
 }
 
-// total adds up a rate over all periods: what it must give is what was moved.
-func (l *ledger) total(id metric.ID, labels ...string) float64 {
-	var sum float64
-	for _, s := range l.snapshots() {
-		if v, ok := value(s, id, labels...); ok {
-			sum += v * s.Elapsed.Seconds()
-		}
+// total adds up a rate over all periods but the first: what was moved lies between both results. Why two: a collector divides by the time
+// between its own readings, each of which is taken between the end of a period and the arrival of its snapshot.
+func (l *ledger) total(id metric.ID, labels ...string) (least, most float64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := 1; i < len(l.all); i++ {
+		rate, _ := value(l.all[i], id, labels...)
+		least += rate * l.all[i].End.Sub(l.received[i-1]).Seconds()
+		most += rate * l.received[i].Sub(l.all[i-1].End).Seconds()
 	}
-	return sum
+	return least, most
 }
 
 func value(s *metric.Snapshot, id metric.ID, labels ...string) (float64, bool) {
@@ -315,15 +317,15 @@ func next(w *world) {
 	brokertest.Eventually(w.t, "another snapshot", func() bool { return w.ledger.last() != old })
 }
 
-func (w *world) near(what string, got, want, tolerance float64) {
+// addsUp checks a rate against what was moved in all.
+func (w *world) addsUp(id metric.ID, want float64, labels ...string) {
 	w.t.Helper()
-	if math.Abs(got-want) > want*tolerance {
-		w.t.Errorf("%s adds up to %v, want about %v", what, got, want)
+	if least, most := w.ledger.total(id, labels...); want < least*.99 || want > most*1.01 {
+		w.t.Errorf("%s adds up to between %v and %v, want %v", id, least, most, want)
 	}
 }
 
-// totals adds rates up over the whole time. Each collector divides by its own
-// time between readings, a little off the snapshot's.
+// totals adds rates up over the whole time.
 func (w *world) totals(id string) {
 	w.t.Helper()
 	for _, s := range w.ledger.last().Of(metric.CollectorTimeouts) {
@@ -332,8 +334,8 @@ func (w *world) totals(id string) {
 			return
 		}
 	}
-	w.near("topic_messages_in_rate", w.ledger.total(metric.TopicMessagesInRate, onTopic, "orders"), 400, .1)
-	w.near("broker_messages_in_rate", w.ledger.total(metric.BrokerMessagesInRate, onBroker, id), 450, .1)
+	w.addsUp(metric.TopicMessagesInRate, 400, onTopic, "orders")
+	w.addsUp(metric.BrokerMessagesInRate, 450, onBroker, id)
 	counted := w.node.Stats().Read()
 	for _, tp := range counted.Topics {
 		if tp.Name != "orders" {
@@ -345,11 +347,11 @@ func (w *world) totals(id string) {
 		if got, ok := value(w.ledger.last(), metric.TopicDataSize, onTopic, "orders"); !ok || got != float64(tp.BytesIn) {
 			w.t.Errorf("topic_data_size is %v, %v; %d bytes were produced", got, ok, tp.BytesIn)
 		}
-		w.near("topic_bytes_in_rate", w.ledger.total(metric.TopicBytesInRate, onTopic, "orders"), float64(tp.BytesIn), .1)
-		w.near("topic_bytes_out_rate", w.ledger.total(metric.TopicBytesOutRate, onTopic, "orders"), float64(tp.BytesOut), .1)
+		w.addsUp(metric.TopicBytesInRate, float64(tp.BytesIn), onTopic, "orders")
+		w.addsUp(metric.TopicBytesOutRate, float64(tp.BytesOut), onTopic, "orders")
 	}
-	w.near("broker_bytes_in_rate", w.ledger.total(metric.BrokerBytesInRate, onBroker, id), float64(counted.BytesIn), .1)
-	w.near("broker_bytes_out_rate", w.ledger.total(metric.BrokerBytesOutRate, onBroker, id), float64(counted.BytesOut), .1)
+	w.addsUp(metric.BrokerBytesInRate, float64(counted.BytesIn), onBroker, id)
+	w.addsUp(metric.BrokerBytesOutRate, float64(counted.BytesOut), onBroker, id)
 	size := float64(w.logBytes())
 	if got, ok := value(w.ledger.last(), metric.BrokerDataSize, onBroker, id); !ok || got != size {
 		w.t.Errorf("broker_data_size is %v, %v; want %v", got, ok, size)

@@ -69,7 +69,7 @@ func headings(t *testing.T, file string) (all []string) {
 var ofOthers = strings.Fields(`
 	auto.offset.reset batch.size client.rack enable.idempotence group.instance.id group.protocol isolation.level linger.ms max.poll.interval.ms
 	max.poll.records partition.assignment.strategy quota.window.num realm_access.roles sasl.jaas.config sasl.mechanism security.protocol session.timeout.ms
-	ssl.truststore.location`)
+	ssl.endpoint.identification.algorithm ssl.truststore.location`)
 
 // TestNamesInTheManual looks up the settings and metrics that the manual names.
 func TestNamesInTheManual(t *testing.T) {
