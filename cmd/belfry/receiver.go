@@ -27,7 +27,7 @@ func receiverList(to *apiTarget) *cobra.Command {
 	return newQuery(cmd, to.ask).lists(to.c, receiversPath, apiTable{rows: "receivers", warnings: "missing", columns: []apiColumn{
 		{"NAME", "name", nil}, {"TO", "to", nil}, {"STATE", "state", nil}, {"WAITING", "waiting", nil}, {"GIVEN UP", "given_up", nil},
 		{"DELIVERED", "delivered_at", asTime}, {"+FAILED", "failed_at", asTime}, {"+NODE", "node", nil},
-		{"+FROM SEVERITY", "added.min_severity", nil}, {"+ADDED BY", "added.changed_by", nil}, {"ERROR", "error", nil},
+		{"+MIN SEVERITY", "added.min_severity", nil}, {"+CHANGED BY", "added.changed_by", nil}, {"ERROR", "error", nil},
 	}})
 }
 
