@@ -140,8 +140,8 @@ func (c *realController) alter(from metadata.BrokerID, ps []Proposal) []Altered 
 // expire finds a session's end by itself; here an administrator changes his mind now and then.
 func (c *realController) expire() {
 	// Why nothing while a replica is damaged: it could come to be the last one in sync, and then somebody
-	// has to say who is to lead.
-	if c.w.calm || !c.w.healed() {
+	// has to say who is to lead. Why nothing after a loss of power: see mayLosePower.
+	if c.w.calm || !c.w.healed() || c.w.unnoticedLoss() {
 		return
 	}
 	switch c.w.roll(20) {

@@ -210,12 +210,16 @@ func (n *simNode) start() {
 		Node: n.id, Store: store, Logger: slog.New(slog.NewTextHandler(saying{w, n}, nil)), Now: time.Now,
 		Settings: func(img *metadata.Image, name string) *config.Values {
 			own := img.Config(metadata.Resource{Kind: resourceTopic, Name: name})
-			if len(own) == 0 {
+			replicas := 3
+			if t := img.Topic(name); t != nil {
+				replicas = t.LeastReplicas()
+			}
+			if len(own) == 0 && replicas == 3 {
 				return values
 			}
 			set := maps.Clone(over)
 			maps.Copy(set, own)
-			return config.TopicValues(config.Defaults(), nil, nil, set, 3)
+			return config.TopicValues(config.Defaults(), nil, nil, set, replicas)
 		},
 		Peers: peersOf{w, n, inc}, ISR: controllerOf{w, n, inc},
 		Replication: Replication{

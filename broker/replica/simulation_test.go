@@ -3,6 +3,7 @@ package replica
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -216,7 +217,20 @@ func (w *world) mayLosePower(n *simNode) bool {
 	if w.flush {
 		return true
 	}
+	// Why: messages from before the topic had fewer replicas or a lower min.insync.replicas may not be on disk yet; see docs/guarantees.md.
+	if c, real := w.control.(*realController); real && (c.least() == "1" || c.image().Topic(orders.Topic).LeastReplicas() < 3) {
+		return false
+	}
 	return w.allHaveAll(nil)
+}
+
+// unnoticedLoss reports whether a node has lost its page cache and has not told the controller yet.
+func (w *world) unnoticedLoss() bool {
+	return slices.ContainsFunc(w.nodes, func(n *simNode) bool {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		return n.mu.lost || !w.flush && !n.mu.kept && n.mu.epoch < 0
+	})
 }
 
 // allHaveAll tells whether every node, one perhaps excepted, is up, and in sync everywhere.
